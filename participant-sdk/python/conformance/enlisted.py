@@ -67,6 +67,8 @@ class Enlisted(Engine):
         from vow.sqlalchemy import enlist
 
         super().__init__(client, url, driver)
+        if control_url := options.get("phase_two_connect"):
+            options["phase_two_connect"] = Engine(client, control_url, driver)._original
         self._database = enlist(client, name, self._original, **options)
         self.check = self._database.check
         self.fence = self._database.fence

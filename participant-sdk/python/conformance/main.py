@@ -60,6 +60,9 @@ def open_database(client: vow.Client, name: str, url: str) -> SQLite | MySQL | P
     if url.startswith("sqlite:"):
         return SQLite(client, name, url.removeprefix("sqlite:"), **options)
 
+    if control_url := os.environ.get("BANK_CONTROL_DATABASE"):
+        options["phase_two_connect"] = control_url
+
     is_mysql = url.startswith("mysql:")
     if drivers := sys.argv[1:]:
         return Enlisted(client, name, url, drivers[is_mysql], **options)

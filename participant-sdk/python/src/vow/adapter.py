@@ -135,6 +135,8 @@ class EnlistedDatabase(Database[None]):
     `lock_timeout` limits the wait for a row lock in a transaction, in seconds. `retention` is the time for which the
     rows of finished branches reject late duplicates, also in seconds. `allow_non_durable` accepts a PostgreSQL server
     without fsync, for tests. `ignored_findings` lists error codes of MySQL settings to accept.
+
+    `phase_two_connect` replaces Adapter.connect() behind a pooler, and must lead to the server or to a separate pool.
     """
 
     def __init__(
@@ -147,13 +149,20 @@ class EnlistedDatabase(Database[None]):
         retention: float = 3600,
         allow_non_durable: bool = False,
         ignored_findings: Collection[str] = (),
+        phase_two_connect: Callable[[], Any] | None = None,
     ) -> None:
         options = LinkOptions(lock_timeout, None, allow_non_durable, ignored_findings)
         source = _Source(client.loop, adapter, options)
         suspend = adapter.suspend if source.link_type.IS_ASYNC else None
 
         connector = Connector(
-            name, source.link_type, source.connect, borrow=source.borrow, unwrap=adapter.unwrap, suspend=suspend
+            name,
+            source.link_type,
+            functools.partial(source.connect, adapter.connect),
+            phase_two_connect=functools.partial(source.connect, phase_two_connect) if phase_two_connect else None,
+            borrow=source.borrow,
+            unwrap=adapter.unwrap,
+            suspend=suspend,
         )
         super().__init__(client, connector, retention)
 
@@ -439,22 +448,22 @@ class _Source:
         self._adapter = adapter
         self._options = options
 
-    def connect(self) -> Link[Any]:
+    def connect(self, connect_driver: Callable[[], Any]) -> Link[Any]:
         """Opens a connection for the SDK. The application's settings may have no timeout, so a thread does that."""
         future: futures.Future[Link[Any]] = futures.Future()
-        spawn("connect", lambda: resolve(future, self._connect))
+        spawn("connect", lambda: resolve(future, lambda: self._connect(connect_driver)))
 
         if not futures.wait([future], REQUEST_TIMEOUT).done:
             future.add_done_callback(lambda late: None if late.exception() else late.result().close())
             raise self.link_type.connect_error(TimeoutError("the server did not respond in time"))
         return future.result()
 
-    def _connect(self) -> Link[Any]:
+    def _connect(self, connect_driver: Callable[[], Any]) -> Link[Any]:
         with self._connecting():
             if not self.link_type.IS_ASYNC:
-                return self.link_type(self._adapter.connect(), self._options)
+                return self.link_type(connect_driver(), self._options)
 
-            link = self.link_type(_own_loop.run(_connected(self._adapter.connect, REQUEST_TIMEOUT)), self._options)
+            link = self.link_type(_own_loop.run(_connected(connect_driver, REQUEST_TIMEOUT)), self._options)
             link.run = _own_loop.run
             return link
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any, ClassVar
 from urllib.parse import unquote, urlsplit
 
@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     Connection = pymysql.Connection[Any]
 else:
     Connection = pymysql.Connection
+
+_ADDRESS_OPTIONS = ("host", "port", "unix_socket")
 
 
 class _Connection(Connection):
@@ -71,6 +73,9 @@ class MySQL(DriverDatabase[Connection]):
 
     `url` is mysql://USER:PASSWORD@HOST:PORT/DATABASE. Further keyword arguments are passed to pymysql.connect(), and
     override the URL. `ignored_findings` lists error codes of settings to accept. Durations are seconds.
+
+    Behind a proxy, set `phase_two_connect` to the URL of the server. Phase two and recovery use it, with the keyword
+    arguments that are no part of an address.
     """
 
     def __init__(
@@ -84,11 +89,19 @@ class MySQL(DriverDatabase[Connection]):
         lock_timeout: float = 2,
         retention: float = 3600,
         ignored_findings: Collection[str] = (),
+        phase_two_connect: str | None = None,
         **options: Any,
     ) -> None:
         link_options = LinkOptions(lock_timeout, ignored_findings=ignored_findings)
         connect = functools.partial(_connect, _arguments(name, url, options), link_options)
-        super().__init__(client, Connector(name, PyMySQLLink, connect, max_connections, pool_timeout), retention)
+
+        separate: Callable[[], PyMySQLLink] | None = None
+        if phase_two_connect:
+            shared = {key: value for key, value in options.items() if key not in _ADDRESS_OPTIONS}
+            separate = functools.partial(_connect, _arguments(name, phase_two_connect, shared), link_options)
+
+        connector = Connector(name, PyMySQLLink, connect, max_connections, pool_timeout, separate)
+        super().__init__(client, connector, retention)
 
 
 class Reader(DriverReader[Connection]):

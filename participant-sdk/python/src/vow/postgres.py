@@ -20,6 +20,7 @@ __all__ = ["Postgres", "Reader"]
 
 Connection = psycopg.Connection[Any]
 Isolation = Literal["read committed", "repeatable read", "serializable"]
+_ADDRESS_OPTIONS = ("host", "hostaddr", "port", "dbname")
 
 
 def _connect(conninfo: str | Callable[[], str], options: dict[str, Any], link_options: LinkOptions) -> PsycopgLink:
@@ -37,6 +38,9 @@ class Postgres(DriverDatabase[Connection]):
 
     `conninfo` is a connection string, or a function that returns one for each new connection. Further keyword
     arguments are passed to psycopg.connect(). Durations are seconds.
+
+    Behind a pooler, set `phase_two_connect` to the connection string of the server, or of a separate pool, with the
+    same database and role. Phase two and recovery use it, with the keyword arguments that are no part of an address.
     """
 
     def __init__(
@@ -51,11 +55,19 @@ class Postgres(DriverDatabase[Connection]):
         retention: float = 3600,
         isolation: Isolation | None = None,
         allow_non_durable: bool = False,
+        phase_two_connect: str | Callable[[], str] | None = None,
         **options: Any,
     ) -> None:
         link_options = LinkOptions(lock_timeout, isolation, allow_non_durable)
         connect = functools.partial(_connect, conninfo, options, link_options)
-        super().__init__(client, Connector(name, PsycopgLink, connect, max_connections, pool_timeout), retention)
+
+        separate: Callable[[], PsycopgLink] | None = None
+        if phase_two_connect:
+            shared = {key: value for key, value in options.items() if key not in _ADDRESS_OPTIONS}
+            separate = functools.partial(_connect, phase_two_connect, shared, link_options)
+
+        connector = Connector(name, PsycopgLink, connect, max_connections, pool_timeout, separate)
+        super().__init__(client, connector, retention)
 
 
 class Reader(DriverReader[Connection]):

@@ -70,16 +70,23 @@ def enlist(
     retention: float = 3600,
     allow_non_durable: bool = False,
     ignored_findings: Collection[str] = (),
+    phase_two_connect: Engine | AsyncEngine | None = None,
 ) -> EnlistedEngine:
     """Makes the engine's sessions and connections join the current transaction, step or TCC callback.
 
     Other work is unchanged. All processes that use the database must give it the same name. This function does not
-    connect. EnlistedDatabase describes the options.
+    connect. EnlistedDatabase describes the options. `phase_two_connect` is a second engine with the same driver, of
+    which Vow uses only the way to connect.
     """
     engine = _undeclared(engine)
     if isinstance(engine.pool, StaticPool | SingletonThreadPool) and engine.dialect.name != "sqlite":
         message = f"cannot enlist {name}: with {type(engine.pool).__name__}, other work could commit a transaction"
         raise misuse(message, "use the default pool, or NullPool")
+
+    separate = _adapter_of(_blocking(phase_two_connect)) if phase_two_connect else None
+    if separate and separate.driver != _adapter_of(engine).driver:
+        message = f"cannot enlist {name}: phase_two_connect has another driver than the engine"
+        raise misuse(message, "create both engines in the same way, with different addresses")
 
     database = EnlistedEngine(
         client,
@@ -89,6 +96,7 @@ def enlist(
         retention=retention,
         allow_non_durable=allow_non_durable,
         ignored_findings=ignored_findings,
+        phase_two_connect=separate.connect if separate else None,
     )
 
     _declared[engine.dialect] = database

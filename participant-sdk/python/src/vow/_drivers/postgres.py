@@ -180,7 +180,9 @@ class PostgresLink(Link[C]):
         return self.options.isolation
 
     def inspect(self) -> None:
-        [(process_id, configured)] = self.query("select pg_backend_pid(), current_setting('synchronous_commit')")
+        sql = "select pg_backend_pid(), current_setting('synchronous_commit'), current_database()::text"
+        [(process_id, configured, database)] = self.query(sql)
+        self.facts["database"] = database
         self.facts["durable"] = "remote_apply" if configured == "remote_apply" else "on"
         self.facts["process_id"] = process_id
         self.facts["pooled"] = process_id != self.process_id()

@@ -22,6 +22,7 @@ class Connector(Generic[C]):
     connect: Callable[[], Link[C]]  # opens a connection for the SDK
     max_connections: int = 16
     pool_timeout: float = 5
+    phase_two_connect: Callable[[], Link[C]] | None = None  # replaces `connect` for control connections
     borrow: Borrow[C] | None = None  # takes one of the application's connections
     unwrap: Callable[[BaseException], BaseException] = lambda error: error  # the driver's error inside a library's
     suspend: Suspend | None = None  # of an asynchronous library

@@ -231,7 +231,8 @@ class Pools(Generic[C]):
         """Returns a new connection, which the caller must pass to discard()."""
         generation = self.generation
         deadline = time.monotonic() + REQUEST_TIMEOUT
-        link = self.connector.connect()
+        separate = self.connector.phase_two_connect
+        link = separate() if separate and is_control else self.connector.connect()
         link.generation = generation
 
         try:

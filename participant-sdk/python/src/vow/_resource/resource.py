@@ -13,7 +13,7 @@ from .._drivers.bridge import wait_for
 from .._drivers.link import REQUEST_TIMEOUT, C
 from .._errors import Error, Misuse, fail, misuse, transaction_finished
 from .._names import Preparation, Xid, checked_name
-from .._threads import Lazy, Workers, new_lock
+from .._threads import Lazy, Workers, log, new_lock
 from .barrier import FINISHED, Row, Rows, decode
 from .connector import Connector
 from .markers import Markers
@@ -27,6 +27,10 @@ Completion = Mapping[str, Callable[..., object] | None]  # the callbacks of a tc
 Listed = tuple[str, int, bool]  # the name and age of an open branch, and whether this process can finish it
 _MIN_RETENTION = 60
 _ASYNC_THREADS = 64
+_POOLER_WARNING = (
+    "VOW-5137: %s is behind a connection pooler, in which work that waits for a row can block the commit that releases "
+    "the row; set phase_two_connect to the address of the server, or of a separate pool"
+)
 _SQLITE_TABLES = ("vow_branch", "vow_fence", "vow_inbox")
 
 
@@ -62,6 +66,7 @@ class Resource(Generic[C]):
         self._inherited: list[Pools[C]] = []
         self._settings_mutex = Lazy(new_lock)  # held by open_for_phase_two()
         self._tables_mutex = Lazy(new_lock)  # held by open()
+        self._has_warned_of_pooler = False
         self._can_prepare = False  # true once the settings have been found to allow xa branches
         self._inspected: Pools[C] | None = None  # the pools for which open_for_phase_two() has succeeded
         self._with_tables: Pools[C] | None = None  # the same for open()
@@ -109,6 +114,7 @@ class Resource(Generic[C]):
         with self._tables_mutex.get(), without_transaction():
             pools = self.pools
             if self._with_tables is not pools:
+                self._compare_addresses()
                 self._create_tables()
                 self._with_tables = pools
             if self.rows.lacks_id:
@@ -130,6 +136,24 @@ class Resource(Generic[C]):
             raise link.translate(error, "checking the settings") from error
         finally:
             self.pools.discard(link)
+
+        if link.facts.get("pooled") and not self.connector.phase_two_connect and not self._has_warned_of_pooler:
+            self._has_warned_of_pooler = True
+            log.warning(_POOLER_WARNING, self.name)
+
+    def _compare_addresses(self) -> None:
+        """Rejects an address for phase two that leads to another database, where recovery would find no branch."""
+        if not self.connector.phase_two_connect:
+            return
+
+        work = self.pools.open(is_control=False)
+        self.pools.discard(work)
+
+        expected = work.facts["database"]
+        found = self.pools.control.run("checking the database", lambda link: link.facts["database"])
+        if found != expected:
+            message = f"phase_two_connect of {self.name} leads to the database {found} instead of {expected}"
+            raise misuse(message, "use two addresses of the same database")
 
     def _create_tables(self) -> None:
         self.tables.run("checking the tables", lambda link: link.check_tables())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Mapping
 from typing import Any
 
 from asgiref.sync import sync_to_async
@@ -75,7 +75,22 @@ def _enlist(client: Client, alias: str, driver: str) -> DjangoDatabase:
     if "VOW_RESOURCE" not in values:
         remedy = "name the database as all services call it, such as 'orders'"
         raise ImproperlyConfigured(f"DATABASES['{alias}'] lacks VOW_RESOURCE; {remedy}")
-    return DjangoDatabase(client, values["VOW_RESOURCE"], alias, driver, **values.get("VOW_OPTIONS", {}))
+
+    options = dict(values.get("VOW_OPTIONS", {}))
+    if overrides := options.pop("phase_two_connect", None):
+        if not isinstance(overrides, Mapping) or any(key not in values for key in overrides):
+            remedy = "list the settings that differ for phase two, as in {'HOST': 'db', 'PORT': 5432}"
+            raise ImproperlyConfigured(f"phase_two_connect of DATABASES['{alias}'] is invalid; {remedy}")
+        options["phase_two_connect"] = functools.partial(_connect, alias, overrides)
+
+    return DjangoDatabase(client, values["VOW_RESOURCE"], alias, driver, **options)
+
+
+def _connect(alias: str, overrides: Mapping[str, Any]) -> Any:
+    # Read the settings for each connection, because the test runner changes the database's name.
+    wrapper = connections.create_connection(alias)
+    wrapper.settings_dict = {**wrapper.settings_dict, **overrides}
+    return wrapper.Database.connect(**wrapper.get_connection_params())
 
 
 class DjangoDatabase(EnlistedDatabase):
@@ -127,9 +142,7 @@ class DjangoAdapter(Adapter):
         self._alias = alias
 
     def connect(self) -> Any:
-        # Read the settings for each connection, because the test runner changes the database's name.
-        wrapper = connections.create_connection(self._alias)
-        return wrapper.Database.connect(**wrapper.get_connection_params())
+        return _connect(self._alias, overrides={})
 
     def borrow(self) -> Loan:
         loan: Loan = connections[self._alias].lend()
