@@ -1,6 +1,7 @@
 """The start of the client under real servers, with the hooks that docs/develop/python/processes.md shows."""
 
 import asyncio
+import contextlib
 import json
 import logging
 import os
@@ -8,6 +9,8 @@ import re
 import signal
 import subprocess
 import sys
+import time
+from http.client import HTTPConnection
 
 import pytest
 from conftest import fork
@@ -50,6 +53,25 @@ async def lifespan(app):
 app = FastAPI(lifespan=lifespan)
 app.add_middleware(VowMiddleware, client=client, trusted=lambda _: False)
 """
+ORDERS = """
+import os, time
+from vow.postgres import Postgres
+from vow.wsgi import VowMiddleware
+from shop import client, name
+
+orders = Postgres(client, f"{name}-orders", os.environ["DATABASE"], max_connections=2, pool_timeout=60)
+
+def view(environ, start_response):
+    if environ["PATH_INFO"] == "/order":
+        orders.connection().execute("insert into purchase default values")
+        time.sleep(0.02)  # lets other requests wait for the connection
+    start_response("200 OK", [])
+    return []
+
+def app(environ, start_response):
+    mode = "required" if environ["PATH_INFO"] == "/order" else "supports"
+    return VowMiddleware(view, client, trusted=lambda _: False, mode=mode)(environ, start_response)
+"""
 CELERY = """
 from celery import Celery
 app = Celery(broker="memory://")
@@ -73,6 +95,7 @@ def shop(tmp_path, node, postgres):
     files = {
         "shop.py": SHOP,
         "web.py": FASTAPI,
+        "orders.py": ORDERS,
         "tasks.py": snippet("tasks.py") + CELERY,
         "gunicorn.conf.py": snippet("gunicorn.conf.py"),
     }
@@ -119,6 +142,53 @@ def test_idle_workers_recover_branches_and_run_steps(server, shop, tmp_path, san
     expected = {"parent": json.loads((tmp_path / "master").read_text()), "on_server_loop": server == "uvicorn"}
     assert places == [expected] * 6
     assert "Traceback" not in master.log.read_text()
+
+
+@contextlib.contextmanager
+def gunicorn(sandbox, directory, environment, *flags):
+    """Serves orders.py with one worker, and yields the port."""
+    port = free_port()
+    command = [sys.executable, "-m", "gunicorn", "--bind", f"127.0.0.1:{port}", *flags, "orders:app"]
+    master = sandbox.spawn(directory.name, command, directory=directory, environment=environment)
+    try:
+        master.wait_for_port(port)
+        yield port
+    finally:
+        master.signal_group(signal.SIGKILL)
+
+
+def post_all(port, paths):
+    """Sends all requests before it reads a response. Returns the status and the body of each."""
+    with contextlib.ExitStack() as stack:
+        connections = []
+        for path in paths:
+            connection = stack.enter_context(contextlib.closing(HTTPConnection("127.0.0.1", port, timeout=60)))
+            connection.request("POST", path)
+            connections.append(connection)
+
+        responses = [connection.getresponse() for connection in connections]
+        return [(response.status, response.read()) for response in responses]
+
+
+def test_outage_does_not_occupy_the_threads_of_a_worker(shop, tmp_path, sandbox):
+    environment = {**shop, "VOW_ENDPOINTS": f"127.0.0.1:{free_port()}"}
+    with gunicorn(sandbox, tmp_path, environment, "--threads", "4") as port:
+        [first] = post_all(port, ["/order"])  # waits for the rest of the coordinator timeout
+
+        started = time.monotonic()
+        *orders, plain = post_all(port, ["/order"] * 8 + ["/plain"])
+        elapsed = time.monotonic() - started
+
+    assert {(status, json.loads(body)["code"]) for status, body in [first, *orders]} == {(503, "VOW-5001")}
+    assert plain == (200, b"")
+    assert elapsed < 4  # a single wait for a session would take 5 s
+
+
+def test_gevent_worker_of_a_preloaded_application_commits(shop, tmp_path, sandbox, postgres):
+    postgres.query(shop["RESOURCE"], "create table purchase (id serial)")
+    with gunicorn(sandbox, tmp_path, shop, "--worker-class", "gevent", "--preload") as port:
+        assert post_all(port, ["/order"] * 8) == [(200, b"")] * 8
+    assert postgres.query(shop["RESOURCE"], "select count(*) from purchase") == ["8"]
 
 
 def test_first_use_runs_no_steps_until_the_start(idle_client, caplog):
