@@ -21,6 +21,8 @@ COMMAND_TIMEOUT_S = 600
 RETRY_TIMEOUT_S = 60
 COORDINATOR_PORTS = {"CLIENT": 7400, "PEER": 7401, "HTTP": 7480}
 SEATA_PORT = 8091
+# The defaults of the two settings that the test server raises.
+DEFAULT_POSTGRES_FLAGS = ("--max_prepared_transactions=0", "--max_connections=100")
 SERVICE_PORT = r"(?<![\w.-])800[0-9](?!\w)"
 
 
@@ -153,7 +155,9 @@ class Reader:
         return variables | {"VOW_ENDPOINTS": address}
 
     def _start_postgres(self, path):
-        server = Postgres(self._sandbox, durable=True)  # The SDKs reject a server without fsync.
+        has_defaults = any("PostgreSQL with default settings" in block.comments for block in self._blocks)
+        flags = DEFAULT_POSTGRES_FLAGS if has_defaults else ()
+        server = Postgres(self._sandbox, durable=True, flags=flags)  # The SDKs reject a server without fsync.
         return {"PGHOST": "127.0.0.1", "PGPORT": str(server.port), "PGUSER": "test",
                 "PATH": f"{postgres_binaries()}:{path}"}
 

@@ -1,0 +1,1 @@
+extern const std::string message_id;

@@ -1,0 +1,8 @@
+package fragments
+
+import "vow.invalid/vow/vowpgx"
+
+var (
+	orders    *vowpgx.Pool
+	messageID string
+)
