@@ -109,7 +109,7 @@ func (c *Client) Close(last []Request) {
 	for _, r := range last {
 		_ = c.send(ctx, s.endpoint, r, nil) // best effort: whatever the request ends also expires
 	}
-	c.closeSession(s)
+	c.closeSession(s, s.endpoint)
 }
 
 // Session returns the current session, waiting for one until ctx ends.
@@ -151,6 +151,7 @@ func (c *Client) keepSession() {
 	superseded := map[uint64]bool{}
 	failures := 0
 	warnAt := time.Now().Add(firstWarningDelay)
+	var previous *Session
 
 	for c.ctx.Err() == nil {
 		s, err := c.openAny(order, superseded)
@@ -164,11 +165,18 @@ func (c *Client) keepSession() {
 			continue
 		}
 
+		// Repeat the close of the previous session, whose endpoint may have failed. If it expired instead, the
+		// leader would roll back the transactions that began in it.
+		if old := previous; old != nil && old.Incarnation == s.Incarnation && old.Term == s.Term {
+			c.workers.Go(func() { c.closeSession(old, s.endpoint) })
+		}
+		previous = s
+
 		c.poll(s)
 		failures = 0
 		warnAt = time.Now().Add(firstWarningDelay)
 		s.End()
-		c.workers.Go(func() { c.closeSession(s) })
+		c.workers.Go(func() { c.closeSession(s, s.endpoint) })
 
 		// The endpoint may be frozen, so it goes last.
 		order = slices.DeleteFunc(order, func(e string) bool { return e == s.endpoint })
@@ -229,7 +237,7 @@ func (c *Client) open(endpoint string, leaderOnly bool, superseded map[uint64]bo
 		err = errors.New(endpoint + " responded too slowly")
 	}
 	if err != nil {
-		c.closeSession(s)
+		c.closeSession(s, endpoint)
 		return nil, err
 	}
 
@@ -283,11 +291,11 @@ func (c *Client) publish(s *Session, version int) {
 	c.opened = make(chan struct{})
 }
 
-func (c *Client) closeSession(s *Session) {
+func (c *Client) closeSession(s *Session, endpoint string) {
 	ctx, cancel := context.WithTimeout(context.Background(), CallTimeout/2)
 	defer cancel()
 	// Best effort: if the request fails, the session expires.
-	_ = c.send(ctx, s.endpoint, Request{Method: "DELETE", Path: "/v1/sessions/" + s.ID}, nil)
+	_ = c.send(ctx, endpoint, Request{Method: "DELETE", Path: "/v1/sessions/" + s.ID}, nil)
 }
 
 // poll dispatches the commands of a session until a request fails.
