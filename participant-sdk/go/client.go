@@ -39,6 +39,11 @@ type Config struct {
 	// TLS replaces VOW_CA_FILE, VOW_CERT_FILE and VOW_KEY_FILE.
 	TLS *tls.Config
 
+	// CoordinatorTimeout is the time for which work waits after the client has lost the cluster, or has started
+	// without it; 5 s. From then on, new transactions, prepares, sagas, locks and snapshots fail immediately with
+	// [ErrUnavailable], until the cluster is back. A transaction that may have voted still waits for its outcome.
+	CoordinatorTimeout time.Duration
+
 	RecoveryInterval time.Duration // between two scans of a database for abandoned branches; 5 s
 	RecoveryAge      time.Duration // the minimum age of an abandoned branch; 3 s
 	LeaseTTL         time.Duration // for which named locks outlive a silent process; 10 s
@@ -103,6 +108,8 @@ func NewClient(config Config) (*Client, error) {
 		Log:       c.log,
 		Served:    c.servedNames,
 		Receive:   c.receive,
+
+		CoordinatorTimeout: config.CoordinatorTimeout,
 	})
 	c.cluster.Start()
 	return c, nil
@@ -167,7 +174,7 @@ func lookUp[T any](c *Client, entries map[string]T, name string) T {
 // complete fills in the defaults, and returns the URLs of the endpoints.
 func (c *Config) complete() (urls []string, err error) {
 	c.setDefaults()
-	if min(c.RecoveryInterval, c.RecoveryAge, c.LeaseTTL) < time.Millisecond {
+	if min(c.CoordinatorTimeout, c.RecoveryInterval, c.RecoveryAge, c.LeaseTTL) < time.Millisecond {
 		return nil, errors.New("a duration is below 1 ms")
 	}
 
@@ -215,6 +222,7 @@ func (c *Config) setDefaults() {
 		c.Token = cmp.Or(c.Token, os.Getenv("VOW_TOKEN"))
 	}
 
+	c.CoordinatorTimeout = cmp.Or(c.CoordinatorTimeout, 5*time.Second)
 	c.RecoveryInterval = cmp.Or(c.RecoveryInterval, 5*time.Second)
 	c.RecoveryAge = cmp.Or(c.RecoveryAge, 3*time.Second)
 	c.LeaseTTL = cmp.Or(c.LeaseTTL, 10*time.Second)

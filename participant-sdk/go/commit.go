@@ -60,7 +60,11 @@ func (t *transaction) requestRollback(ctx context.Context, reason string) bool {
 }
 
 func (t *transaction) rollbackRequest(ctx context.Context, body wire.Object) session.Request {
-	return session.Request{Path: "/v1/transactions/" + t.xid + "/rollback", Body: t.describe(ctx, body)}
+	return session.Request{
+		Path:     "/v1/transactions/" + t.xid + "/rollback",
+		Body:     t.describe(ctx, body),
+		FailFast: !t.state.mayHaveVoted(),
+	}
 }
 
 // describe adds the transaction's name, labels and trace to the body of an initiator's request.
@@ -107,7 +111,7 @@ func (t *transaction) commit(ctx context.Context) error {
 	if t.registered {
 		return t.commitRegistered(ctx)
 	}
-	if len(t.branches)+len(t.remote)+len(t.sagas) == 0 {
+	if !t.needsCoordinator() {
 		return nil
 	}
 

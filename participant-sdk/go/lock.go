@@ -98,9 +98,10 @@ func (c *Client) currentLease(ctx context.Context) (*lease, error) {
 func (c *Client) openLease(ctx context.Context) (*lease, error) {
 	var sent time.Time
 	r := session.Request{
-		Path:   "/v1/leases",
-		Body:   wire.Object{"process": c.config.Process, "ttl_ms": c.config.LeaseTTL.Milliseconds()},
-		Before: func(*session.Session) { sent = time.Now() },
+		Path:     "/v1/leases",
+		Body:     wire.Object{"process": c.config.Process, "ttl_ms": c.config.LeaseTTL.Milliseconds()},
+		FailFast: true,
+		Before:   func(*session.Session) { sent = time.Now() },
 	}
 	var response struct {
 		Lease uint64
@@ -233,7 +234,8 @@ func (l *Lock) acquire(ctx context.Context, options LockOptions, end time.Time) 
 	var wait time.Duration
 	for {
 		body["wait_ms"] = wait.Milliseconds()
-		_, err := l.client.cluster.Call(ctx, session.Request{Path: l.path(), Body: body, Wait: wait}, &response)
+		r := session.Request{Path: l.path(), Body: body, Wait: wait, FailFast: true}
+		_, err := l.client.cluster.Call(ctx, r, &response)
 		if session.HasCode(err, "not_found") {
 			l.lease.cancel(errLeaseExpired)
 		}
@@ -291,8 +293,8 @@ func (l *Lock) Err() error {
 	return errs.LockIsLost.With(l.name, cmp.Or(context.Cause(l.ctx), errLeaseExpired))
 }
 
-// Unlock releases the lock, even a lost one. If the coordinator does not respond within two seconds, the
-// release continues in the background. Further calls do nothing.
+// Unlock releases the lock, even a lost one. During an outage, or if the coordinator does not respond within two
+// seconds, the release continues in the background. Further calls do nothing.
 func (l *Lock) Unlock() {
 	l.release.Do(func() {
 		c := l.client
@@ -302,7 +304,7 @@ func (l *Lock) Unlock() {
 		c.mu.Unlock()
 
 		// The request runs in the background, so that it can outlast the caller's wait.
-		waiting, done := context.WithCancel(c.ctx)
+		waiting, done := context.WithTimeout(c.ctx, session.CallTimeout)
 		defer done()
 		c.workers.Go(func() {
 			defer done()
@@ -310,6 +312,8 @@ func (l *Lock) Unlock() {
 			// Best effort: if the request fails, the lock ends with the lease.
 			_, _ = c.cluster.Call(l.lease.ctx, r, nil)
 		})
-		async.Sleep(waiting, session.CallTimeout)
+		if _, err := c.cluster.SessionUnlessOutage(waiting); err == nil {
+			<-waiting.Done()
+		}
 	})
 }

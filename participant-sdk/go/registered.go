@@ -74,7 +74,7 @@ func (c *Client) beginRegistered(ctx context.Context, name string, options RunOp
 	}
 
 	var response struct{ XID string }
-	r := session.Request{Path: "/v1/registered", Body: body, Before: addTimeout}
+	r := session.Request{Path: "/v1/registered", Body: body, FailFast: true, Before: addTimeout}
 	if _, err := c.cluster.Call(ctx, r, &response); err != nil {
 		return nil, beginFailure(name, err)
 	}

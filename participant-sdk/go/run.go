@@ -28,7 +28,7 @@ const (
 // RunOptions configures a transaction. The zero value of a field selects its default.
 type RunOptions struct {
 	Mode           Mode              // Required
-	Timeout        time.Duration     // limits each attempt, and its wait for a coordinator; 60 s
+	Timeout        time.Duration     // limits each attempt; 60 s
 	MaxAttempts    int               // 12
 	OutcomeTimeout time.Duration     // for which a lost outcome is queried after the deadline; 30 s
 	Labels         map[string]string // up to 15 search terms, such as {"order": "4711"}
@@ -101,7 +101,7 @@ func (c *Client) runAttempts(ctx context.Context, name string, options RunOption
 	for attempt := 1; ; attempt++ {
 		t, beginErr := c.begin(ctx, name, options)
 		if beginErr != nil {
-			err = beginErr // not retried, because begin has waited for the whole timeout
+			err = beginErr // not retried, because that would occupy the caller for the whole outage
 			return err
 		}
 
@@ -150,7 +150,12 @@ func (t *transaction) join(ctx context.Context, name string, fn func(context.Con
 
 // willRetry reports whether another attempt follows this one, which has failed with err.
 func (t *transaction) willRetry(err error) bool {
-	return t.initiator.mayRetry && canRetry(err) && !t.symptoms.hung.Load()
+	if !t.initiator.mayRetry || !canRetry(err) || t.symptoms.hung.Load() {
+		return false
+	}
+
+	// Retries would occupy the caller for the whole outage of the coordinator.
+	return errs.As[*Error](err).Code != "VOW-5001"
 }
 
 // canRetry is false after an unknown outcome, because that attempt may have committed.
@@ -183,12 +188,13 @@ func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*t
 	}
 }
 
-// awaitSession returns the current session, or after the timeout an Error for the transaction of this name.
+// awaitSession returns the current session. During an outage or after the timeout, it returns an Error for the
+// transaction of this name.
 func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Duration) (*session.Session, error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	s, err := c.cluster.Session(limited)
+	s, err := c.cluster.SessionUnlessOutage(limited)
 	if err != nil {
 		return nil, beginFailure(name, err)
 	}

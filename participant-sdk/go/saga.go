@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"time"
@@ -141,7 +142,14 @@ func (c *Client) callSaga(ctx context.Context, r session.Request, response any) 
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // a key may expire after ten
 	defer cancel()
 
+	// Outlast an outage only if an attempt may have taken effect, because a repetition then finds out.
+	r.FailFast = true
 	inDoubt, err = c.cluster.Call(ctx, r, response)
+	if inDoubt && errors.Is(err, session.ErrOutage) {
+		r.FailFast = false
+		_, err = c.cluster.Call(ctx, r, response)
+	}
+
 	switch {
 	case err == nil:
 		return inDoubt, nil

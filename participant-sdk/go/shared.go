@@ -2,6 +2,7 @@ package vow
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -192,10 +193,14 @@ func (t *transaction) receipt(r *Resource) string { return wire.BranchName(t.pat
 func (t *transaction) sendEnlistment(ctx context.Context, r *Resource, name string, enlistment uint64) error {
 	body := wire.Object{"branch": name, "resource": r.name, "enlistment": fmt.Sprint(enlistment)}
 	v, err := t.client.cluster.Decide(ctx, session.Request{
-		Path:   "/v1/transactions/" + t.xid + "/enlistments",
-		Body:   body,
-		Before: func(current *session.Session) { body["session"] = current.ID },
+		Path:     "/v1/transactions/" + t.xid + "/enlistments",
+		Body:     body,
+		FailFast: true,
+		Before:   func(current *session.Session) { body["session"] = current.ID },
 	})
+	if errors.Is(err, session.ErrOutage) {
+		return beginFailure(t.name, err)
+	}
 	return t.checkAccepted(v, err)
 }
 

@@ -188,6 +188,8 @@ func (s *snapshot) finalError(ctx context.Context, err error) error {
 		return beginFailure("snapshot", ctx.Err())
 	case session.IsDenied(err):
 		return errs.AccessDenied.With("snapshot", err)
+	case errors.Is(err, session.ErrOutage):
+		return beginFailure("snapshot", err)
 	case errors.Is(err, sqlconn.ErrReadOnly):
 		return errs.SnapshotRejected.With(err, "connect to the primary, because a replica can lag")
 	case errors.Is(err, dialect.ErrCannotListBranches):
@@ -233,7 +235,7 @@ func (s *snapshot) awaitLeader(ctx context.Context) (*session.Session, error) {
 	ctx, cancel := context.WithTimeout(ctx, session.CallTimeout)
 	defer cancel()
 
-	leader, err := s.client.cluster.Session(ctx)
+	leader, err := s.client.cluster.SessionUnlessOutage(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("no leader is reachable: %w", err)
 	}

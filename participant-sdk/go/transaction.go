@@ -108,19 +108,43 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	}
 
 	// An operation that failed prevents the commit even if fn has ignored its error.
-	failure = t.failure
-	if failure == nil && ctx.Err() == nil {
-		failure = t.prepare(ctx)
-	}
-	if failure != nil {
-		return t.blameTransient(ctx, failure)
+	if t.failure != nil {
+		return t.blameTransient(ctx, t.failure)
 	}
 
-	// Check for a cancellation one last time. No vote has been sent yet, so the branches can still roll back.
-	if err := t.checkCancelled(ctx); err != nil {
+	// Prepare nothing without a session, because its locks would stay for the whole outage.
+	if err := t.checkReachable(ctx); err != nil {
+		return err
+	}
+	if err := t.prepare(ctx); err != nil {
+		return t.blameTransient(ctx, err)
+	}
+
+	// Check for a cancellation or an outage one last time. No vote has been sent yet, so the branches can still
+	// roll back.
+	if err := t.checkReachable(ctx); err != nil {
 		return err
 	}
 	return decide(ctx)
+}
+
+// checkReachable returns an Error if ctx has ended, or if the transaction has a vote or a commit request to send,
+// and gets no session for it. The work must have stopped.
+func (t *transaction) checkReachable(ctx context.Context) error {
+	var err error
+	if t.needsCoordinator() {
+		// Allow some time even after the deadline, so that a late transaction is not mistaken for an outage.
+		_, err = t.client.awaitSession(ctx, t.name, max(time.Until(t.deadline), session.CallTimeout))
+	}
+	return cmp.Or(t.checkCancelled(ctx), err)
+}
+
+// needsCoordinator reports whether this part of the transaction ends with a vote or a commit request.
+func (t *transaction) needsCoordinator() bool {
+	if t.initiator == nil {
+		return len(t.branches) > 0
+	}
+	return t.registered || len(t.branches)+len(t.remote)+len(t.sagas) > 0
 }
 
 // checkCancelled returns an Error if ctx has ended. It is valid only before the commit request.

@@ -121,10 +121,7 @@ func driverOf(address *url.URL) (driver, dsn string) {
 }
 
 func (b *bank) connect(ctx context.Context, name string, address *url.URL) error {
-	var options vow.DBOptions
-	if os.Getenv("BANK_RETENTION_MS") != "" {
-		options.Retention = milliseconds("BANK_RETENTION_MS")
-	}
+	options := vow.DBOptions{Retention: milliseconds("BANK_RETENTION_MS")}
 
 	driver, dsn := driverOf(address)
 	if driver == "" {

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -28,10 +29,11 @@ var routes = map[string]vow.ServeOptions{
 
 func main() {
 	client := vow.Must(vow.NewClient(vow.Config{
-		RecoveryInterval: milliseconds("BANK_RECOVERY_MS"),
-		RecoveryAge:      milliseconds("BANK_RECOVERY_MS"),
-		LeaseTTL:         milliseconds("BANK_LEASE_MS"),
-		Tracer:           tracer{},
+		CoordinatorTimeout: milliseconds("BANK_COORDINATOR_TIMEOUT_MS"),
+		RecoveryInterval:   milliseconds("BANK_RECOVERY_MS"),
+		RecoveryAge:        milliseconds("BANK_RECOVERY_MS"),
+		LeaseTTL:           milliseconds("BANK_LEASE_MS"),
+		Tracer:             tracer{},
 	}))
 
 	b, err := openBank(context.Background(), client, os.Getenv("BANK_NAME"), os.Getenv("BANK_DATABASE"))
@@ -69,8 +71,9 @@ func init() {
 	}
 }
 
+// milliseconds returns 0, which selects an option's default, if the variable is unset.
 func milliseconds(variable string) time.Duration {
-	return vow.Must(time.ParseDuration(os.Getenv(variable) + "ms"))
+	return vow.Must(time.ParseDuration(cmp.Or(os.Getenv(variable), "0") + "ms"))
 }
 
 type object = map[string]any

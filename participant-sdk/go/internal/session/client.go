@@ -28,6 +28,9 @@ const (
 	warningInterval   = 10 * time.Second
 )
 
+// ErrOutage means that the client has had no session for Config.CoordinatorTimeout.
+var ErrOutage = errors.New("no session for longer than Config.CoordinatorTimeout")
+
 // Config configures a [Client]. It has no defaults.
 type Config struct {
 	Endpoints      []string // URLs
@@ -35,6 +38,9 @@ type Config struct {
 	Process, Token string
 	TLS            *tls.Config
 	Log            *slog.Logger
+
+	// CoordinatorTimeout is the time without a session after which an outage begins.
+	CoordinatorTimeout time.Duration
 
 	// Served returns the names for which the leader may send commands.
 	Served func() (resources, steps, sagas []string)
@@ -53,8 +59,9 @@ type Client struct {
 	mu         sync.Mutex // guards the fields below
 	current    *Session   // the latest session, which may have ended
 	opened     chan struct{}
-	sessionErr error // the reason why no session can be opened
-	version    int   // counts the calls of Renew
+	outage     chan struct{} // closed when an outage begins, and replaced with each session
+	sessionErr error         // the reason why no session can be opened
+	version    int           // counts the calls of Renew
 }
 
 // NewClient returns a client that works from [Client.Start] until the workers stop.
@@ -73,11 +80,13 @@ func NewClient(workers *async.Group, config Config) *Client {
 		ctx:       workers.Context(),
 		reports:   reportQueue{ready: make(chan struct{}, 1)},
 		opened:    make(chan struct{}),
+		outage:    make(chan struct{}),
 	}
 }
 
 // Start connects in the background.
 func (c *Client) Start() {
+	c.scheduleOutage()
 	c.workers.Go(c.keepSession)
 	c.workers.Go(c.keepReporting)
 }
@@ -113,29 +122,68 @@ func (c *Client) Close(last []Request) {
 }
 
 // Session returns the current session, waiting for one until ctx ends.
-func (c *Client) Session(ctx context.Context) (*Session, error) {
+func (c *Client) Session(ctx context.Context) (*Session, error) { return c.await(ctx, false) }
+
+// SessionUnlessOutage is like [Client.Session], but fails with [ErrOutage] during an outage. It is for work that
+// can still fail without an effect.
+func (c *Client) SessionUnlessOutage(ctx context.Context) (*Session, error) {
+	return c.await(ctx, true)
+}
+
+func (c *Client) await(ctx context.Context, failFast bool) (*Session, error) {
 	for {
 		c.mu.Lock()
-		s, opened, cause := c.current, c.opened, c.sessionErr
+		s, opened, outage, cause := c.current, c.opened, c.outage, c.sessionErr
 		c.mu.Unlock()
+		if !failFast {
+			outage = nil // never ready
+		}
 
 		switch {
 		case c.ctx.Err() != nil:
 			return nil, errs.ErrClosed
-		case ctx.Err() != nil && cause != nil:
-			return nil, fmt.Errorf("%w: %w", ctx.Err(), cause)
 		case ctx.Err() != nil:
-			return nil, ctx.Err()
+			return nil, withCause(ctx.Err(), cause)
 		case s != nil && s.Ctx.Err() == nil:
 			return s, nil
+		case isClosed(outage):
+			return nil, withCause(ErrOutage, cause)
 		}
 
 		select {
 		case <-opened:
+		case <-outage:
 		case <-ctx.Done():
 		case <-c.ctx.Done():
 		}
 	}
+}
+
+// withCause adds the reason why no session can be opened, if that is known yet.
+func withCause(err, cause error) error {
+	if cause == nil {
+		return err
+	}
+	return fmt.Errorf("%w: %w", err, cause)
+}
+
+func isClosed(signal chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	default:
+		return false
+	}
+}
+
+// scheduleOutage starts the coordinator timeout, once for each loss of a session. The timer needs no
+// cancellation, because the next session replaces its channel.
+func (c *Client) scheduleOutage() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	outage := c.outage
+	time.AfterFunc(c.config.CoordinatorTimeout, func() { close(outage) })
 }
 
 // Opened returns a channel that is closed when the next session opens.
@@ -176,6 +224,7 @@ func (c *Client) keepSession() {
 		failures = 0
 		warnAt = time.Now().Add(firstWarningDelay)
 		s.End()
+		c.scheduleOutage()
 		c.workers.Go(func() { c.closeSession(s, s.endpoint) })
 
 		// The endpoint may be frozen, so it goes last.
@@ -287,6 +336,7 @@ func (c *Client) publish(s *Session, version int) {
 
 	c.current = s
 	c.sessionErr = nil
+	c.outage = make(chan struct{})
 	close(c.opened)
 	c.opened = make(chan struct{})
 }

@@ -23,6 +23,7 @@ type Request struct {
 	Method, Path string // the default method is POST
 	Body         any
 	Wait         time.Duration  // for which the server may hold the request
+	FailFast     bool           // an outage ends the attempts with ErrOutage
 	leaderOnly   bool           // a follower rejects the request instead of forwarding it
 	Before       func(*Session) // updates the body before each attempt
 }
@@ -134,7 +135,7 @@ func (c *Client) CallOn(ctx context.Context, s *Session, r Request, response any
 func (c *Client) Call(ctx context.Context, r Request, response any) (inDoubt bool, err error) {
 	_, wantsVerdict := response.(*wire.Verdict)
 	for failures := 0; ; failures++ {
-		s, cause := c.Session(ctx)
+		s, cause := c.await(ctx, r.FailFast)
 		if cause != nil {
 			return inDoubt, cause
 		}
