@@ -26,6 +26,11 @@ type DBOptions struct {
 	// the application's pool instead. Tries, phase two and the monitor have their own connections. So do
 	// snapshots, up to the same number.
 	MaxConns int
+	// PhaseTwoDSN is a separate address for phase two, recovery and the monitor, in the driver's format. Set it
+	// behind a pooler such as PgBouncer, so that transactions that wait for a row cannot take the connections that
+	// would release it. It must lead to the same database with the same role and search path, either directly or
+	// through another pool. SQLite ignores it.
+	PhaseTwoDSN string
 	// Isolation is the level of xa branches; by default the database's on PostgreSQL, and read committed on
 	// MySQL. The application cannot begin a stricter transaction inside a branch.
 	Isolation sql.IsolationLevel
@@ -69,11 +74,12 @@ var (
 // Resource is a database that takes part in transactions. The types of the packages vowsql and vowpgx
 // embed it.
 type Resource struct {
-	client  *Client
-	name    string
-	options DBOptions
-	db      *database.DB
-	actions sync.Map // finishers by the name of their action
+	client   *Client
+	name     string
+	options  DBOptions
+	dsnError error // the driver has rejected options.PhaseTwoDSN
+	db       *database.DB
+	actions  sync.Map // finishers by the name of their action
 
 	unmarked      sync.Map // the statements that LogUnmarked has logged
 	unmarkedCount atomic.Int64
@@ -113,8 +119,9 @@ func NewResource(c *Client, name string, source adapter.Pools, options DBOptions
 			AllowNonDurable: options.AllowNonDurable,
 			IgnoredFindings: options.IgnoredFindings,
 		},
+		HasPhaseTwoDSN: options.PhaseTwoDSN != "",
 	})
-	r := &Resource{client: c, name: name, options: options, db: db}
+	r := &Resource{client: c, name: name, options: options, dsnError: source.DSNError, db: db}
 
 	if err := r.start(); err != nil {
 		c.log.Error("the database cannot take part in transactions", "resource", name, "error", err)
@@ -147,6 +154,8 @@ func (r *Resource) checkOptions() error {
 	switch {
 	case r.options.Dialect == nil:
 		return errs.BadOptions.With("the driver of "+r.name+" is unknown", "set DBOptions.Dialect")
+	case r.dsnError != nil:
+		return errs.BadOptions.With(r.dsnError, "correct DBOptions.PhaseTwoDSN of "+r.name)
 	case r.options.LockTimeout < time.Millisecond:
 		return errs.BadOptions.With("the lock timeout of "+r.name+" is below 1 ms", "raise DBOptions.LockTimeout")
 	case r.options.Retention != 0 && r.options.Retention < recovery.MinRetention:

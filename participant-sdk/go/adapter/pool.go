@@ -51,6 +51,11 @@ type Pools struct {
 	// Work serves the application's transactions and steps, and Snapshots its snapshots. Each has up to
 	// DBOptions.MaxConns connections. The SDK never configures the sessions of Snapshots, and they may be read-only.
 	Work, Snapshots Pool
-	// New returns a pool for the SDK's own work, such as phase two, with up to size connections.
+	// New returns a further pool with up to size connections, such as that for the callbacks of TCC.
 	New func(size int) Pool
+	// NewControl is like New, for phase two, recovery and the monitor. It connects to DBOptions.PhaseTwoDSN, if that
+	// is set.
+	NewControl func(size int) Pool
+	// DSNError is the driver's error if it rejects DBOptions.PhaseTwoDSN. The SDK then only closes the pools.
+	DSNError error
 }

@@ -25,10 +25,25 @@ func borrowPool(application *pgxpool.Pool) sdkPool {
 	return sdkPool{pool: application, slots: make(chan struct{}, max(application.Config().MaxConns-1, 1))}
 }
 
-// newSDKPool returns a pool with the application's configuration, whose slots a silent or frozen server
-// cannot occupy for long.
-func newSDKPool(application *pgxpool.Pool, size int) sdkPool {
+// controlConfig returns the configuration for phase two. It keeps the hooks of the application's pool, which may
+// supply a password or a search path.
+func controlConfig(application *pgxpool.Pool, dsn string) (*pgxpool.Config, error) {
 	config := application.Config()
+	if dsn == "" {
+		return config, nil
+	}
+
+	parsed, err := pgxpool.ParseConfig(dsn)
+	if err == nil {
+		config.ConnConfig = parsed.ConnConfig
+	}
+	return config, err
+}
+
+// newSDKPool returns a pool with a copy of the configuration, whose slots a silent or frozen server cannot
+// occupy for long.
+func newSDKPool(template *pgxpool.Config, size int) sdkPool {
+	config := template.Copy()
 	config.MaxConns = int32(size)
 	config.MinConns = 0
 	config.MinIdleConns = 0

@@ -30,7 +30,7 @@ type Pool struct {
 // A transaction holds one of the pool's connections, but all transactions together leave one for other
 // statements. The SDK changes no settings of their sessions, but resets the pool after a failover and every
 // 30 minutes. Tries, phase two, snapshots and the monitor use further connections with the same configuration,
-// so that an exhausted pool cannot block them.
+// so that an exhausted pool cannot block them. Behind a pooler, also set [vow.DBOptions.PhaseTwoDSN].
 //
 // Wrap does not wait for the database or the coordinator; see [vow.Resource.Ready].
 func Wrap(client *vow.Client, name string, pool *pgxpool.Pool) *Pool {
@@ -41,8 +41,14 @@ func Wrap(client *vow.Client, name string, pool *pgxpool.Pool) *Pool {
 func WrapWith(client *vow.Client, name string, pool *pgxpool.Pool, options vow.DBOptions) *Pool {
 	options.Dialect = vow.Postgres
 	options.MaxConns = int(pool.Config().MaxConns)
-	newPool := func(size int) adapter.Pool { return newSDKPool(pool, size) }
-	pools := adapter.Pools{Work: borrowPool(pool), Snapshots: newPool(options.MaxConns), New: newPool}
+	control, err := controlConfig(pool, options.PhaseTwoDSN)
+	pools := adapter.Pools{
+		Work:       borrowPool(pool),
+		Snapshots:  newSDKPool(pool.Config(), options.MaxConns),
+		New:        func(size int) adapter.Pool { return newSDKPool(pool.Config(), size) },
+		NewControl: func(size int) adapter.Pool { return newSDKPool(control, size) },
+		DSNError:   err,
+	}
 
 	resource, routes := vow.NewResource(client, name, pools, options)
 	return &Pool{Resource: resource, router: router{routes: routes, plain: pool}, native: pool}

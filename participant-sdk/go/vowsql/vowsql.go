@@ -54,8 +54,18 @@ func ConnectorWith(client *vow.Client, name string, connector driver.Connector, 
 		newPool = func(int) adapter.Pool { return only }
 	}
 
-	snapshots := newSDKPool(connector, options.MaxConns) // these only read, so SQLite can have several
-	pools := adapter.Pools{Work: newPool(options.MaxConns), Snapshots: snapshots, New: newPool}
+	pools := adapter.Pools{
+		Work:       newPool(options.MaxConns),
+		Snapshots:  newSDKPool(connector, options.MaxConns), // these only read, so SQLite can have several
+		New:        newPool,
+		NewControl: newPool,
+	}
+	if options.PhaseTwoDSN != "" && options.Dialect != vow.SQLite {
+		control, err := openConnector(connector.Driver(), options.PhaseTwoDSN)
+		pools.NewControl = func(size int) adapter.Pool { return newSDKPool(control, size) }
+		pools.DSNError = err
+	}
+
 	resource, routes := vow.NewResource(client, name, pools, options)
 	return &Database{Resource: resource, routes: routes, connector: connector}
 }
@@ -110,11 +120,14 @@ func FromDSN(driverName, dsn string) (driver.Connector, error) {
 		return nil, err
 	}
 	defer db.Close()
+	return openConnector(db.Driver(), dsn)
+}
 
-	if opener, ok := db.Driver().(driver.DriverContext); ok {
+func openConnector(d driver.Driver, dsn string) (driver.Connector, error) {
+	if opener, ok := d.(driver.DriverContext); ok {
 		return opener.OpenConnector(dsn)
 	}
-	return dsnConnector{db.Driver(), dsn}, nil
+	return dsnConnector{d, dsn}, nil
 }
 
 type dsnConnector struct {

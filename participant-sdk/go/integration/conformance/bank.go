@@ -122,6 +122,9 @@ func driverOf(address *url.URL) (driver, dsn string) {
 
 func (b *bank) connect(ctx context.Context, name string, address *url.URL) error {
 	options := vow.DBOptions{Retention: milliseconds("BANK_RETENTION_MS")}
+	if control := os.Getenv("BANK_CONTROL_DATABASE"); control != "" {
+		_, options.PhaseTwoDSN = driverOf(vow.Must(url.Parse(control)))
+	}
 
 	driver, dsn := driverOf(address)
 	if driver == "" {

@@ -33,6 +33,8 @@ type Config struct {
 	LockTimeout   time.Duration
 	SnapshotsOnly bool
 	Checks        dialect.CheckOptions
+
+	HasPhaseTwoDSN bool
 }
 
 // DB is a database with its pools, and with Vow's tables in it.
@@ -51,6 +53,7 @@ type DB struct {
 	inUse       sync.Map // the generation of each *sqlconn.Conn
 
 	throttle       *throttle
+	poolerWarning  sync.Once
 	ExpectsTableID atomic.Bool // an action or a step is registered
 }
 

@@ -32,8 +32,8 @@ func newPools(source adapter.Pools, maxConns int) Pools {
 		Work:     source.Work,
 		Tries:    source.New(4),
 		Barriers: source.New(4),
-		control:  source.New(max(4, maxConns/2)),
-		monitor:  source.New(int(poolTimeout/monitorInterval) + 1),
+		control:  source.NewControl(max(4, maxConns/2)),
+		monitor:  source.NewControl(int(poolTimeout/monitorInterval) + 1),
 
 		snapshots: source.Snapshots,
 	}
@@ -98,7 +98,15 @@ func (db *DB) configure(ctx context.Context, c *sqlconn.Conn) error {
 	}
 
 	c.State.Ready = err == nil
+	if c.State.Pooled && !db.HasPhaseTwoDSN {
+		db.poolerWarning.Do(db.warnAboutPooler)
+	}
 	return err
+}
+
+func (db *DB) warnAboutPooler() {
+	db.Log.Warn("the database is behind a pooler, where transactions that wait for a row can take the connections "+
+		"that would release it; set DBOptions.PhaseTwoDSN to the server, or to a separate pool", "resource", db.Name)
 }
 
 // checkUsable waits until the database is open, and fails unless it may run work outside a snapshot.

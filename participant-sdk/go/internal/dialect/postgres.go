@@ -236,6 +236,7 @@ func (postgres) Connect(ctx context.Context, conn *sqlconn.Conn) error {
 
 	// A pooler announces a process ID of its own in the handshake.
 	conn.State.Direct = serverPID == int64(conn.State.PID)
+	conn.State.Pooled = !conn.State.Direct && conn.State.PID != 0
 	if !conn.IsControl || !conn.State.Direct {
 		return nil
 	}

@@ -27,9 +27,10 @@ const (
 // State is the SDK's data about a server's session, which outlasts each use.
 type State struct {
 	*adapter.ConnState
-	Ready, Direct bool   // the session is configured; it has no pooler
-	Durable       string // PostgreSQL's statements that make a transaction wait for the standbys
-	Detaches      bool   // MySQL's prepare detaches the branch from the session
+	Ready          bool   // the session is configured
+	Direct, Pooled bool   // PostgreSQL has no pooler; it has one. Both are false if the driver hides that
+	Durable        string // PostgreSQL's statements that make a transaction wait for the standbys
+	Detaches       bool   // MySQL's prepare detaches the branch from the session
 }
 
 // Options describes one use of a connection.
