@@ -199,9 +199,19 @@ func TestDatabaseErrors(t *testing.T) {
 	}
 	for _, v := range load[vector](t, "postgres_settings") {
 		s := decode[map[string]string](v["settings"])
-		check(dialect.CheckPostgres([]string{s["server_version_num"], s["max_prepared_transactions"], s["fsync"],
-			s["full_page_writes"], s["in_recovery"], s["default_transaction_read_only"], s["can_list_prepared"],
-			s["max_connections"]}, false), v)
+		row := []string{s["server_version_num"], s["max_prepared_transactions"], s["fsync"], s["full_page_writes"],
+			s["in_recovery"], s["default_transaction_read_only"], s["can_list_prepared"], s["max_connections"]}
+		xaError, err := dialect.CheckPostgres(row, false)
+
+		// The database opens if and only if it would with prepared transactions.
+		row[1], row[6] = "100", "t"
+		_, otherErr := dialect.CheckPostgres(row, false)
+		equal(t, err == nil, otherErr == nil)
+
+		if xaError != nil {
+			err = xaError
+		}
+		check(err, v)
 	}
 	for _, v := range load[vector](t, "mysql_settings") {
 		check(dialect.CheckMySQL(v.text("database"), decode[map[string]string](v["settings"]), nil, nil), v)

@@ -45,6 +45,10 @@ type DB struct {
 	XAError *errs.Error // the reason why xa is unsupported; valid once the database is ready
 	tables  sync.Map    // qualified names by plain name
 
+	// xaDisabled is the setting or the missing privilege that keeps PostgreSQL from beginning xa branches. Unlike
+	// XAError, it can change at any time, so the process still finishes the branches of others.
+	xaDisabled atomic.Pointer[errs.Error]
+
 	opening atomic.Pointer[opening] // the successful attempt, or else the current or next one
 	openNow chan struct{}           // ends the pause between two attempts
 
@@ -156,10 +160,16 @@ func (db *DB) open(ctx context.Context) (err error) {
 
 	// Check the settings before configure does. It would report a read-only server as a retryable failover,
 	// but at startup that is a misconfiguration.
-	db.XAError, err = db.Dialect.CheckSettings(ctx, conn, db.Checks)
+	xaError, err := db.Dialect.CheckSettings(ctx, conn, db.Checks)
 	if err != nil {
 		return err
 	}
+	if db.Dialect == dialect.Postgres {
+		db.xaDisabled.Store(xaError)
+	} else {
+		db.XAError = xaError
+	}
+
 	if err := db.configure(ctx, conn); err != nil {
 		return err
 	}

@@ -40,8 +40,8 @@ func (db *DB) BeginBranch(ctx context.Context, id wire.BranchID, deadline time.T
 	if err := db.checkUsable(ctx); err != nil {
 		return nil, err
 	}
-	if db.XAError != nil {
-		return nil, db.XAError
+	if err := db.checkXA(ctx); err != nil {
+		return nil, err
 	}
 
 	// Take a connection, and begin. If the deadline has passed meanwhile, report that instead of the error
@@ -65,6 +65,46 @@ func (db *DB) BeginBranch(ctx context.Context, id wire.BranchID, deadline time.T
 	// Close the socket after the deadline, because a frozen server would otherwise block the work forever.
 	timer := time.AfterFunc(time.Until(deadline)+dialect.DeadlineGrace, func() { conn.Sever(sqlconn.ErrTimedOut) })
 	return &Branch{db: db, branch: branch, conn: conn, deadline: timer}, nil
+}
+
+// checkXA fails unless an open database can begin xa branches. While they are disabled, each call reads the
+// settings again, so that a change needs no restart of the application.
+func (db *DB) checkXA(ctx context.Context) error {
+	if db.XAError != nil {
+		return db.XAError
+	}
+	if db.xaDisabled.Load() == nil {
+		return nil
+	}
+
+	var disabled *errs.Error
+	err := db.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
+		disabled, err = db.Dialect.CheckSettings(ctx, conn, db.Checks)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	db.xaDisabled.Store(disabled)
+	if disabled != nil {
+		return disabled
+	}
+	return nil
+}
+
+// ListPrepared returns the prepared xa branches. A role that may not list them has none, unless it has lost that
+// privilege after the check of the settings.
+func (db *DB) ListPrepared(ctx context.Context, conn *sqlconn.Conn) ([]dialect.PreparedBranch, error) {
+	if db.Server == nil {
+		return nil, nil
+	}
+
+	branches, err := db.Server.ListPrepared(ctx, conn)
+	if errors.Is(err, dialect.ErrCannotListBranches) && db.xaDisabled.Load() != nil {
+		return nil, nil
+	}
+	return branches, err
 }
 
 // OpenAccess gives the application a new access to the branch's connection.

@@ -169,11 +169,11 @@ func (p postgres) CheckSettings(ctx context.Context, conn *sqlconn.Conn, o Check
 	if err != nil {
 		return nil, p.Wrap(OpConnect, o.Resource, err)
 	}
-	return nil, CheckPostgres(row, o.AllowNonDurable)
+	return CheckPostgres(row, o.AllowNonDurable)
 }
 
-// CheckPostgres checks the result of the query in CheckSettings.
-func CheckPostgres(row []string, allowNonDurable bool) error {
+// CheckPostgres returns the results of CheckSettings for the row of its query.
+func CheckPostgres(row []string, allowNonDurable bool) (xaError *errs.Error, err error) {
 	version, maxPrepared, fsync, fullPageWrites := sqltext.Number(row[0]), row[1], row[2], row[3]
 	isStandby, isReadOnly, canListPrepared := isTrue(row[4]), isTrue(row[5]), isTrue(row[6])
 	maxConnections := row[7]
@@ -195,6 +195,8 @@ func CheckPostgres(row []string, allowNonDurable bool) error {
 	check(!canListPrepared,
 		"this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash",
 		"run: grant select on pg_catalog.pg_prepared_xacts to the connecting role")
+	xaProblems := len(problems) // these affect no other work
+
 	check(fsync == "off" && !allowNonDurable,
 		"fsync is off: a power failure can lose prepared transactions",
 		"run: alter system set fsync"+turnOn)
@@ -212,9 +214,13 @@ func CheckPostgres(row []string, allowNonDurable bool) error {
 		"set default_transaction_read_only = off for this role and database")
 
 	if problems == nil {
-		return nil
+		return nil, nil
 	}
-	return errs.PgMisconfigured.With(strings.Join(problems, "; "), strings.Join(remedies, "; "))
+	failure := errs.PgMisconfigured.With(strings.Join(problems, "; "), strings.Join(remedies, "; "))
+	if len(problems) == xaProblems {
+		return failure, nil
+	}
+	return nil, failure
 }
 
 // Connect changes only a direct control connection, because the application or a pooler shares the other
@@ -426,6 +432,10 @@ func (postgres) ListPrepared(ctx context.Context, conn *sqlconn.Conn) (branches 
 		`select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
 		from pg_catalog.pg_prepared_xacts where database = current_database() and left(gid, 4) = 'vow.'
 		order by prepared`)
+	if sqlconn.HasState(err, pgInsufficientPrivilege) {
+		return nil, fmt.Errorf("%w: %w", ErrCannotListBranches, err)
+	}
+
 	for _, row := range rows {
 		branches = append(branches, PreparedBranch{Name: row[0], AgeMs: sqltext.Number(row[1]), HasAge: true})
 	}

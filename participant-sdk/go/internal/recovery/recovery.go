@@ -334,11 +334,8 @@ func (s *scanner) list(ctx context.Context, conn *sqlconn.Conn, cluster uint64) 
 		return nil, err
 	}
 
-	var prepared []dialect.PreparedBranch
 	var rows []found
-	if s.Server != nil {
-		prepared, err = s.Server.ListPrepared(ctx, conn)
-	}
+	prepared, err := s.ListPrepared(ctx, conn)
 	if err == nil && table != "" {
 		rows, err = s.listOpenRows(ctx, conn, table, cluster)
 	}
