@@ -150,7 +150,8 @@ func (db *DB) attemptOpen() error {
 	return attempt.err
 }
 
-// open checks the database, and creates the tables that must exist from the start.
+// open checks the database, and creates the tables that must exist from the start. Phase two waits for it, so it
+// looks up tables only in the catalog: a statement on one could wait behind a VACUUM FULL that waits for a branch.
 func (db *DB) open(ctx context.Context) (err error) {
 	conn, err := db.take(ctx, db.Pools.monitor)
 	if err != nil {

@@ -146,11 +146,21 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 		return false, nil // the session's client logs it
 	}
 
-	// List the open branches.
-	var branches []found
+	// Finish abandoned xa branches before any table is read. A statement such as VACUUM FULL waits for them, and
+	// each read of its table waits behind it.
+	prepared, err := s.listPrepared(ctx)
+	if err == nil && s.finishAbandoned(ctx, prepared) {
+		prepared, err = s.listPrepared(ctx)
+	}
+	if err != nil {
+		return false, s.reportFailure(ctx, err)
+	}
+
+	// List the open barrier rows.
+	var barriers []found
 	var tableID int64
 	err = s.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
-		branches, err = s.list(ctx, conn, current.ClusterID)
+		barriers, err = s.listBarriers(ctx, conn, current.ClusterID)
 		if err == nil && s.ExpectsTableID.Load() {
 			tableID, err = s.ReadTableID(ctx, conn)
 		}
@@ -162,7 +172,7 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 
 	// Finish the branches even if the outbox is unreadable.
 	outbox, outboxErr := s.readOutbox(ctx)
-	result, err := s.resolveAll(ctx, branches, tableID, outbox)
+	result, err := s.resolveAll(ctx, append(prepared, barriers...), tableID, outbox)
 	if err != nil {
 		return result.repeatSoon, err
 	}
@@ -183,6 +193,27 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 
 	repeatSoon = result.repeatSoon || hasBacklog || hasOnePhaseBacklog || hasInboxBacklog
 	return repeatSoon, errors.Join(outboxErr, err, onePhaseErr, inboxErr)
+}
+
+// finishAbandoned resolves the branches that have reached the minimum age, and reports whether it has tried to
+// finish any. It ignores errors, because the complete listing follows, and repeats whatever has failed.
+func (s *scanner) finishAbandoned(ctx context.Context, prepared []found) (anyAttempted bool) {
+	abandoned := slices.DeleteFunc(slices.Clone(prepared), func(b found) bool {
+		return b.State != "prepared" || b.AgeMs < s.options.MinAge.Milliseconds()
+	})
+
+	for batch := range slices.Chunk(abandoned, pageSize) {
+		response, err := s.reconcile(ctx, wire.Object{"page": 0, "branches": batch})
+		if err != nil {
+			break
+		}
+
+		for i := range min(len(batch), len(response.Resolutions)) {
+			attempted, _ := s.finishListed(ctx, batch[i].Name, response.Resolutions[i].Action)
+			anyAttempted = anyAttempted || attempted
+		}
+	}
+	return anyAttempted
 }
 
 // reportFailure sends the error of a scan to the leader, so that `vow status` shows it, and returns that error.
@@ -327,22 +358,31 @@ func (s *scanner) listOpenRows(ctx context.Context, conn *sqlconn.Conn, table st
 	return append(rows, own...), err
 }
 
-// list returns the prepared xa branches and the open barrier rows.
-func (s *scanner) list(ctx context.Context, conn *sqlconn.Conn, cluster uint64) ([]found, error) {
+// listBarriers returns the open barrier rows, if the database has vow_branch.
+func (s *scanner) listBarriers(ctx context.Context, conn *sqlconn.Conn, cluster uint64) ([]found, error) {
 	table, err := s.Table(ctx, conn, "vow_branch", database.FindOnly)
-	if err != nil {
+	if table == "" {
 		return nil, err
 	}
 
-	var rows []found
-	prepared, err := s.ListPrepared(ctx, conn)
-	if err == nil && table != "" {
-		rows, err = s.listOpenRows(ctx, conn, table, cluster)
-	}
+	rows, err := s.listOpenRows(ctx, conn, table, cluster)
 	if err != nil {
 		return nil, s.Dialect.Wrap(dialect.OpQuery, "listing the prepared branches", err)
 	}
-	return append(s.describePrepared(prepared), rows...), nil
+	return rows, nil
+}
+
+// listPrepared returns the prepared xa branches. It needs no lock on a table.
+func (s *scanner) listPrepared(ctx context.Context) (branches []found, err error) {
+	err = s.WithControl(ctx, func(conn *sqlconn.Conn) error {
+		prepared, err := s.ListPrepared(ctx, conn)
+		if err != nil {
+			return s.Dialect.Wrap(dialect.OpQuery, "listing the prepared branches", err)
+		}
+		branches = s.describePrepared(prepared)
+		return nil
+	})
+	return branches, err
 }
 
 // describePrepared estimates the ages that the database has not reported, counting from the first scan that saw each
