@@ -56,7 +56,7 @@ jobs:
       matrix:
         include:
           - {group: tests, checks: release heavy console clients openapi tracing package}
-          - {group: chaos, checks: chaos frameworks languages messages snapshots disaster amplify patroni attacks}
+          - {group: chaos, checks: chaos agents frameworks languages messages snapshots disaster amplify patroni attacks}
           - {group: builds, checks: asan tsan headers plain tidy newest arm64}
           - {group: bench, checks: bench}
     container:

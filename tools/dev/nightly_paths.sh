@@ -22,6 +22,8 @@ declare -A covered_paths=(
   [clients]="participant-sdk agent coordinator/api/seata coordinator/*/registered/* cli/databases cli/recovery tests/guide
     tests/clients :!$chaos"
   [chaos]="$consensus $commit_protocol $branches $other_sdks :(glob)$chaos/*.py $chaos/workloads/bank.py"
+  [agents]="agent coordinator/service/delivery coordinator/service/recovery coordinator/service/session $cpp_sdk/recovery
+    tests/clients/agent.py $chaos/agents.py $chaos/lock_time.py"
   [frameworks]="$other_sdks $cpp_sdk/propagation $cpp_sdk/include/vow/asio.h examples/frameworks $chaos/*frameworks.py"
   [languages]="coordinator/api/seata coordinator/*/registered/* participant-sdk/*registered* $chaos/workloads/languages.py"
   [messages]="agent participant-sdk/*messages* participant-sdk/*outbox* $cpp_sdk/message_relay $chaos/*messages*"

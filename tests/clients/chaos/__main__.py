@@ -13,6 +13,7 @@ from chaos.checkers import wait_until_settled
 from chaos.growth import growth
 from chaos.history import History
 from chaos.load import Load
+from chaos.lock_time import PreparedWatch
 from chaos.options import parse_options
 from chaos.plot import Plot, plot_sizes
 from chaos.sampler import Sampler
@@ -22,8 +23,7 @@ from servers import Sandbox
 PRINTED_PER_CHECKER = 3
 
 
-def run(system, workload, history, options):
-    """Returns the messages of each checker."""
+def disturb_and_settle(system, workload, history, options):
     load = Load(workload, history, options)
     try:
         with Sampler(system, history):
@@ -36,6 +36,14 @@ def run(system, workload, history, options):
     load.wait_for_responses()
     history.report("waiting for recovery")
     wait_until_settled(workload.checkers, system, history, options)
+
+
+def run(system, workload, history, options):
+    """Returns the messages of each checker."""
+    # In other workloads, a branch may wait by design, as for the deadline of a registered transaction or for an operator.
+    watched = system.agent_servers() if options.workload == "bank" else []
+    with PreparedWatch(watched, history):
+        disturb_and_settle(system, workload, history, options)
 
     history.report("checking")
     checkers = (*workload.checkers, growth) if options.short_retentions else workload.checkers

@@ -51,11 +51,19 @@ def findings(system, history, options):
         yield f"{finding['kind']}: {finding['message']} {finding.get('error', '')}"
 
 
+def participant_processes(system):
+    """Returns the processes of the services and the agents by their descriptions."""
+    owners = {describe(service): service for service in system.services}
+    if system.agents:
+        owners |= system.agents.by_name
+    return {description: owner.process for description, owner in owners.items()}
+
+
 def alarms(system, history, options):
     """Reads the logs, because an alarm is false even if it has cleared by the end."""
-    for service in system.services:
-        for code, count in collections.Counter(ALARMS.findall(service.process.log.read_bytes())).items():
-            yield f"{describe(service)} has logged {code.decode()} {count} times"
+    for description, process in participant_processes(system).items():
+        for code, count in collections.Counter(ALARMS.findall(process.log.read_bytes())).items():
+            yield f"{description} has logged {code.decode()} {count} times"
 
 
 def audit(system, history, options):
@@ -67,11 +75,12 @@ def audit(system, history, options):
 
 
 def processes(system, history, options):
-    for owner in (*system.cluster.nodes, *system.services):
-        if not owner.process.is_running():
-            yield f"{owner.name} has exited; see {owner.process.log}"
-        if b"DATA RACE" in owner.process.log.read_bytes():
-            yield f"{owner.name} has a data race; see {owner.process.log}"
+    nodes = {node.name: node.process for node in system.cluster.nodes}
+    for description, process in (nodes | participant_processes(system)).items():
+        if not process.is_running():
+            yield f"{description} has exited; see {process.log}"
+        if b"DATA RACE" in process.log.read_bytes():
+            yield f"{description} has a data race; see {process.log}"
 
 
 def memory_kills(system, history, options):

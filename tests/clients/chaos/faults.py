@@ -4,7 +4,9 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from chaos.agents import NAMES as AGENT_NAMES
 from chaos.disaster.complications import COMPLICATIONS
+from chaos.lock_time import prepared_names
 from chaos.system import describe
 from processes import wait_until
 from replication import FAILOVERS, MEMBERS, Pair
@@ -12,6 +14,7 @@ from replication import FAILOVERS, MEMBERS, Pair
 # MariaDB can acknowledge a write that its standby lacks, so only its switchover is lossless.
 LOSSLESS_DATABASES = ("postgres", "mysql")
 PATRONI_FAILOVERS = ("crash", "switchover", "frozen", "double_failover")
+DOWN_SECONDS = 30
 
 
 @dataclass(frozen=True)
@@ -21,6 +24,7 @@ class Fault:
     name: str
     inject: Callable  # takes the system, a target and a random generator
     promotes: bool = False
+    is_database_outage = False
 
     def applies_to(self, options):
         return True
@@ -43,6 +47,19 @@ class WorkerFault(ServiceFault):
         return options.workload == "frameworks"  # The other services have only one process.
 
 
+class LongServiceFault(ServiceFault):
+    def applies_to(self, options):
+        return options.workload == "bank"  # The others do not measure how long a branch stays prepared.
+
+
+class AgentFault(Fault):
+    def applies_to(self, options):
+        return options.agents
+
+    def targets(self, system, options):
+        return {name: name for name in AGENT_NAMES}  # Not the processes, which a failover can replace.
+
+
 class PipelineFault(Fault):
     def applies_to(self, options):
         return options.workload == "messages"
@@ -62,6 +79,7 @@ class DisasterFault(Fault):
 @dataclass(frozen=True)
 class DatabaseFault(Fault):
     covered: tuple = tuple(MEMBERS)  # the databases on which Vow's guarantee holds under this fault
+    is_database_outage = True
 
     def applies_to(self, options):
         return bool(self._databases(options))
@@ -79,12 +97,44 @@ def kill_service(system, service, chooser):
     service.start()
 
 
+def leave_service_down(system, service, chooser):
+    """Kills the service while it holds up a prepared branch, if it does so soon. A random moment would rarely hit one."""
+    def prepared():
+        return {name for server in system.agent_servers() for name in prepared_names(server)}
+
+    deadline = time.monotonic() + 10
+    while True:
+        time.sleep(0.2)
+        with service.process.paused():
+            before = prepared()
+            time.sleep(0.2)
+            if before & prepared() or time.monotonic() > deadline:
+                service.kill()
+                break
+
+    time.sleep(DOWN_SECONDS)
+    service.start()
+
+
 def kill_worker(system, service, chooser):
     service.kill_worker(chooser)
 
 
 def pause_service(system, service, chooser):
     with service.process.paused():
+        time.sleep(chooser.uniform(1, 5))
+
+
+def kill_agent(system, name, chooser):
+    agent = system.agents.by_name[name]
+    agent.process.kill()
+    time.sleep(chooser.uniform(0, 1))
+    agent.process.start()
+    agent.wait_until_serving()
+
+
+def pause_agent(system, name, chooser):
+    with system.agents.by_name[name].process.paused():
         time.sleep(chooser.uniform(1, 5))
 
 
@@ -143,6 +193,8 @@ def fail_over(kind, system, pair, chooser):
             service.deploy()
         if system.pipeline:
             system.pipeline.redeploy_relays()
+        if system.agents:
+            system.agents.redeploy()
 
 
 def fail_over_with_leader(system, pair, chooser):
@@ -181,6 +233,9 @@ FAULTS = (
     WorkerFault("worker_kill", kill_worker),
     ServiceFault("service_kill", kill_service),
     ServiceFault("service_pause", pause_service),
+    LongServiceFault("service_down", leave_service_down),
+    AgentFault("agent_kill", kill_agent),
+    AgentFault("agent_pause", pause_agent),
     Fault("leader_kill", kill_leader),
     PipelineFault("relay_kill", kill_relay),
     PipelineFault("relay_pause", pause_relay),

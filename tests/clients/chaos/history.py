@@ -33,6 +33,7 @@ class Injection:
     promoted: object  # the server that has failed over, or None
     pause: float = None  # from the end until the affected services have committed again
     stalled: list = field(default_factory=list)  # the services that never did
+    is_database_outage: bool = False
 
     def __str__(self):
         return f"{self.name} of {self.target}"
@@ -45,6 +46,7 @@ class History:
         self.injections = []
         self.broken_roles = set()  # the pairs of a service and a mode that have not committed after the last fault
         self.samples = {}  # by quantity and owner: pairs of a time and a size
+        self.prepared_spans = []  # of the branches that lock_time.py has seen
         self.seconds = 0  # the time for which faults were injected
 
     def now(self):

@@ -73,7 +73,8 @@ def inject_faults(system, history, options, after_recovery=lambda: True, is_allo
 
         start = history.now()
         fault.inject(system, target, chooser)
-        injection = Injection(fault.name, description, start, history.now(), target if fault.promotes else None)
+        injection = Injection(fault.name, description, start, history.now(), target if fault.promotes else None,
+                              is_database_outage=fault.is_database_outage)
         history.injections.append(injection)
 
         observe_recovery(system, history, injection)

@@ -7,6 +7,7 @@ from pathlib import Path
 from chaos.amplify.suites import SUITES
 from chaos.faults import FAULTS, DisasterFault
 from chaos.frameworks import FRAMEWORKS
+from chaos.system import AGENT_DATABASES
 from chaos.workloads import WORKLOADS, workload_class
 from chaos.workloads.disaster import MIN_SERVICES
 from chaos.workloads.languages import BEYOND_SEATA
@@ -81,6 +82,7 @@ def parse_options():
     add_list(parser, "--faults", {fault.name: fault for fault in FAULTS})
     add_list(parser, "--sdks", {sdk.name.lower(): sdk for sdk in SDKS})
     add_list(parser, "--databases", {name: name for name in (*DATABASES, "patroni")}, default=DATABASES)
+    parser.add_argument("--agents", action="store_true")
     parser.add_argument("--callers", type=int, default=6)
     parser.add_argument("--rate", type=float, default=math.inf)
     parser.add_argument("--max-pause", type=float, default=10)
@@ -104,6 +106,8 @@ def parse_options():
         parser.error("the workload amplify has its own retentions, and its own bounds for memory")
     if options.snapshots and options.workload != "snapshots":
         parser.error("only the workload snapshots takes snapshots")
+    if options.agents and (options.workload != "bank" or not set(options.databases) & set(AGENT_DATABASES)):
+        parser.error("--agents needs the workload bank, and one of the databases postgres, mysql and patroni")
     requested = options.faults
     options.faults = [fault for fault in requested if fault.applies_to(options)]
     if requested and not options.faults:

@@ -4,6 +4,7 @@ import json
 import sys
 import textwrap
 
+from chaos.faults import DOWN_SECONDS
 from chaos.growth import is_table
 from chaos.plot import Panel, Row, plot_rows
 from processes import ROOT
@@ -17,6 +18,7 @@ HEADING = "\n## Results\n"
 # The runs of tools/dev/commands/nightly.sh, and the counts that only they have.
 RUNS = {
     "bank": "{failovers:,} database failovers",
+    "agents": "{failovers:,} database failovers beneath two agents",
     "frameworks": "{kills:,} killed processes, and {proxy_retries:,} requests that the proxy repeated",
     "languages": "{committed_in_four_languages:,} commits that spanned all four languages",
     "messages": "{messages:,} messages",
@@ -51,10 +53,19 @@ def section(results):
     paragraphs = [f"These runs ended on {date}. All processes shared one machine with {cores} cores.",
                   "\n".join(table_of_runs(summaries)),
                   "\n".join(details),
+                  prepared_times(summaries),
                   f"![Memory and table sizes during each run]({PICTURE_LINK})",
                   CAPTION,
                   "\n".join(table_of_faults(summaries))]
     return HEADING + "".join(f"\n{paragraph}\n" for paragraph in paragraphs)
+
+
+def prepared_times(summaries):
+    with_agents, without = (summaries[name]["longest_prepared_s"] for name in ("agents", "bank"))
+    text = (f"While services stayed down for {DOWN_SECONDS} s, the longest time for which a branch stayed prepared was "
+            f"**{with_agents:.1f} s with agents**, and {without:.1f} s without them. Both figures are for PostgreSQL and "
+            "MySQL, and exclude the outages of databases.")
+    return textwrap.fill(text, 120)
 
 
 def table_of_runs(summaries):

@@ -8,6 +8,7 @@ from replication import Pair
 from servers import Cluster, Mariadb, Mysql, Postgres, Sqlite
 
 SINGLE_SERVERS = {"postgres": Postgres, "mysql": Mysql, "mariadb": Mariadb}
+AGENT_DATABASES = ("postgres", "mysql", "patroni")
 
 
 class System:
@@ -23,6 +24,7 @@ class System:
 
         self.sandbox = sandbox
         self.services = []
+        self.agents = None  # set with --agents
         self.pipeline = None  # the relays and the broker of the workload `messages`
         self.strike = None  # the function with which the workload `disaster` destroys and restores the cluster
         self.memory_limit = MemoryLimit(sandbox, options.memory_limit << 20) if options.memory_limit else None
@@ -38,6 +40,10 @@ class System:
 
         # A restart would hide a leak, so the faults leave this node running.
         self.spared_node = self.cluster.nodes[0] if options.short_retentions else None
+
+    def agent_servers(self):
+        """Returns the servers whose branches an agent can finish."""
+        return [server for name, server in self.servers.items() if name in AGENT_DATABASES]
 
     def services_on(self, server):
         return [service for service in self.services if service.database.server is server]

@@ -24,9 +24,12 @@
 #   --faults LIST     worker_kill, service_kill, service_pause, leader_kill, relay_kill, relay_pause, broker_kill, restart,
 #                     and the database failovers: crash, switchover, silent, frozen, read_only, renamed, double_failover,
 #                     cancelled_waits, killed_waits, crashed_waits;
+#                     for bank only: service_down (for 30 s), and with --agents: agent_kill, agent_pause;
 #                     for disaster only: data_loss, total_loss (without a backup)
 #   --sdks LIST       cpp, python, go
 #   --databases LIST  postgres, mysql, mariadb, sqlite, patroni (PostgreSQL under Patroni, behind HAProxy)
+#   --agents          for bank: two agents serve PostgreSQL and MySQL, where no branch may then stay prepared for more
+#                     than 15 s; with or without them, the last line has the longest such time as `longest_prepared_s`
 #   --callers N       the number of concurrent callers (default: 6)
 #   --rate N          the most operations per second, of all callers together (default: no limit)
 #   --max-pause S     the time after a promotion within which commits must resume (default: 10)

@@ -11,6 +11,7 @@
 #   console     the web console in Chromium
 #   clients     all tests of clients in other languages, against the optimized build
 #   chaos       25 minutes of transfers in every SDK and database, under kills and database failovers
+#   agents      20 minutes of the same with two agents; no branch may stay prepared for more than 15 s
 #   frameworks  15 minutes and 10,000 transactions through Django, FastAPI, GORM and Asio, under at least 100 kills
 #   languages   15 minutes and 5,000 transactions through Java, C++, Go and Python, under at least 100 faults
 #   messages    15 minutes and 100,000 messages through Kafka and HTTP, under at least 100 faults
@@ -31,8 +32,8 @@
 #   arm64       the product builds with Debian's cross-compiler, and passes the same test under qemu-user
 #   bench       all benchmarks; the results are written to build/benchmarks.json
 #
-# The checks from chaos to patroni inject faults for two hours together, with random seeds. `./dev chaos report` publishes
-# their results. A failed check does not stop the others. A table at the end shows each result and duration.
+# The checks from chaos to patroni inject faults for two and a half hours together, with random seeds. `./dev chaos report`
+# publishes their results. A failed check does not stop the others. A table at the end shows each result and duration.
 
 # shellcheck source=tools/dev/steps.sh
 source tools/dev/steps.sh
@@ -50,6 +51,7 @@ nightly_heavy() { ./dev test --heavy; }
 nightly_console() { ./dev console-test; }
 nightly_clients() { ./dev test --clients --release; }
 nightly_chaos() { run_chaos bank 25 bank --short-retentions; }
+nightly_agents() { run_chaos agents 20 bank --agents --short-retentions; }
 nightly_frameworks() { run_chaos frameworks 15 frameworks --short-retentions --commits 10000 --kills 100 --max-pause 25; }
 nightly_languages() {
   run_chaos languages 15 languages --short-retentions --commits 5000 --injections 100 --rate 20 --max-pause 25
@@ -91,7 +93,7 @@ while [ $# -gt 0 ]; do
 done
 
 # Add a new check to tools/dev/nightly_paths.sh and to a group in .github/workflows/ci.yml too.
-select_checks "release heavy console clients chaos frameworks languages messages snapshots disaster amplify patroni attacks openapi tracing package asan tsan headers plain tidy newest arm64 bench" "${requested[@]}"
+select_checks "release heavy console clients chaos agents frameworks languages messages snapshots disaster amplify patroni attacks openapi tracing package asan tsan headers plain tidy newest arm64 bench" "${requested[@]}"
 if [ -n "$revision" ]; then
   keep_affected_checks "$revision"
   ((${#checks[@]} > 0)) || { info "no selected check covers the changes" && exit 0; }
@@ -106,7 +108,7 @@ declare -A package_lists=([clients]="test java go python" [package]=package-test
   [openapi]="openapi-test python" [amplify]=build [attacks]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
   [console]=console-test [frameworks]="chaos chaos_frameworks go python" [bench]="bench bench_compare bench_locks java go python"
   [languages]="chaos java go python" [messages]="chaos java go python" [snapshots]="chaos chaos_snapshots java go python"
-  [disaster]="chaos go python")
+  [disaster]="chaos go python" [agents]="chaos go python")
 for check in "${checks[@]}"; do
   read -ra lists <<<"${package_lists[$check]:-test}"
   need_packages_of "${lists[@]}"

@@ -2,14 +2,16 @@
 import collections
 import functools
 
+from chaos.agents import Agents
 from chaos.checkers import CHECKERS
 from chaos.history import Operation
+from chaos.lock_time import lock_time, longest_prepared
 from chaos.nemesis import inject_faults
 from chaos.system import System, describe
 from conformance.program import ACCOUNTS, Database, Program
 from conformance.transfers import Transfer
 
-# A dead initiator's branches keep their rows locked until the deadline. With few accounts, that would stop the load.
+# The branches of a dead process keep their rows locked for a while. With few accounts, that would stop the load.
 ALL_ACCOUNTS = 1000
 HOT_ACCOUNTS = 4
 
@@ -38,6 +40,10 @@ class Bank:
             add_accounts(database)
             program = Program(sandbox, sdk, system.cluster, database, self._environment, is_proxied=False)
             system.services.append(program)
+
+        if options.agents:
+            system.agents = Agents(system, self._environment)
+            self.checkers += (lock_time,)
 
     def next_operation(self, chooser):
         services = self._choose_participants(chooser)
@@ -106,9 +112,12 @@ class Bank:
 
     def statistics(self, history):
         pauses = [injection.pause for injection in history.failovers()]
-        return {"failovers": len(pauses),
-                "failovers_by_kind": collections.Counter(sorted(map(str, history.failovers()))),
-                "longest_pause_seconds": round(max(pauses, default=0), 1)}
+        statistics = {"failovers": len(pauses),
+                      "failovers_by_kind": collections.Counter(sorted(map(str, history.failovers()))),
+                      "longest_pause_seconds": round(max(pauses, default=0), 1)}
+        if history.prepared_spans:
+            statistics["longest_prepared_s"] = round(longest_prepared(history), 1)
+        return statistics
 
 
 def add_accounts(database):
