@@ -167,6 +167,12 @@ std::int64_t Databases::undelivered_messages() const {
   return query_integer(payments(), "SELECT COUNT(*) FROM vow_outbox");
 }
 
+bool Databases::is_account_locked(const std::string& owner) const {
+  const std::string sql =
+      fmt::format("SELECT 1 FROM account WHERE owner = '{}' FOR UPDATE SKIP LOCKED", owner);
+  return query(payments(), sql).empty();
+}
+
 std::int64_t Databases::prepared_on_postgres() const {
   return query_integer(billing_, "SELECT COUNT(*) FROM pg_prepared_xacts");
 }

@@ -45,6 +45,8 @@ class Databases {
   [[nodiscard]] std::int64_t settled_amount() const;
   // Returns the number of messages in the outbox of the payments service.
   [[nodiscard]] std::int64_t undelivered_messages() const;
+  // Returns whether a transaction locks the row of an existing account, which must be on PostgreSQL or MySQL.
+  [[nodiscard]] bool is_account_locked(const std::string& owner) const;
   // Returns the number of prepared transactions on the PostgreSQL server.
   [[nodiscard]] std::int64_t prepared_on_postgres() const;
   // Returns the xids for which Seata's client has undo records in the billing database.

@@ -47,7 +47,8 @@ Scenario::Scenario(const Config& config, Reporter& reporter)
                               .charges = config_.charges,
                               .programs = config_.programs,
                               .billing_jar = config_.billing_jar,
-                              .seata_coordinators = cluster_ ? cluster_->seata_metadata_addresses() : ""},
+                              .seata_coordinators = cluster_ ? cluster_->seata_metadata_addresses() : "",
+                              .agent_serves_payments = config_.agent_serves_payments()},
                 initial_stock);
 }
 
@@ -58,6 +59,8 @@ Outcome Scenario::run_all() {
   place_orders();
   reject_invalid_orders();
   kill_participant();
+  // A reservation locks no row, and only its service can confirm it.
+  if (config_.agent_serves_payments() && config_.charges == "xa") leave_participant_down();
   if (cluster_) kill_leader();
   delay_response();
   kill_initiator();
@@ -146,6 +149,39 @@ void Scenario::kill_participant() {
                    "ada is charged if and only if her order is placed",
                    fmt::format("balance {}, HTTP status {}", balance, status));
   if (cluster_) reporter_.suggest(vow_command("participants"));
+}
+
+void Scenario::leave_participant_down() {
+  reporter_.section("Kill the payments service after it votes, and leave it down");
+  open_account("jana", 10);
+  wait_until_finished();  // so that only the order locks the account
+
+  shop_->payments_gate().hold();
+  int status = 0;
+  {
+    const auto order = order_async("jana-1", "jana", status);
+    const bool has_voted = shop_->payments_gate().wait_for_response();
+    shop_->kill(Service::payments);
+    const auto killed_at = Clock::now();
+
+    // Check the lock before the response continues, because the transaction cannot finish without it.
+    const bool was_locked = databases_->is_account_locked("jana");
+    shop_->payments_gate().release();
+    reporter_.expect(has_voted && was_locked,
+                     "payments is killed (SIGKILL), and its prepared branch keeps jana's account locked");
+
+    const bool is_released = eventually([&] { return !databases_->is_account_locked("jana"); });
+    const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - killed_at);
+    reporter_.expect(is_released, "`vow agent` finishes the branch while payments is still down");
+    reporter_.print(fmt::format("the row stayed locked for {} ms after the kill", elapsed.count()));
+    shop_->start(Service::payments);
+  }
+
+  wait_until_finished();
+  const std::int64_t balance = shop_->get_balance("jana");
+  reporter_.expect(is_placed(status) && balance == 7,
+                   "jana's order is placed, and she is charged exactly once",
+                   fmt::format("balance {}, HTTP status {}", balance, status));
 }
 
 void Scenario::kill_leader() {

@@ -29,6 +29,10 @@ struct Config {
   std::string billing_jar;                      // the Java service, which only the orders service in Go calls
 
   [[nodiscard]] bool has_billing() const { return !billing_jar.empty(); }
+  // Returns whether payments uses PostgreSQL or MySQL. No agent can finish the branches of MariaDB or SQLite.
+  [[nodiscard]] bool agent_serves_payments() const {
+    return database == "postgres" || database == "mysql" || database == "mixed";
+  }
   // Returns false for reservations, which are confirmed after the commit, so that a snapshot can see them half done.
   [[nodiscard]] bool has_money_in_snapshots() const { return charges == "xa"; }
 };
@@ -74,6 +78,7 @@ class Scenario {
   void place_orders();
   void reject_invalid_orders();
   void kill_participant();
+  void leave_participant_down();
   void kill_leader();
   void delay_response();
   void publish_payments();

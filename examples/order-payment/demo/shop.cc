@@ -56,8 +56,7 @@ Shop::Shop(const std::string& dir, const Databases& databases, const Options& op
          .log = dir + "/couriers.log"});
   }
 
-  if (!databases.payments().starts_with("sqlite:"))
-    start_relay(dir, databases.payments(), options.coordinators);
+  if (!databases.payments().starts_with("sqlite:")) start_agent(dir, databases.payments(), options);
 
   if (!options.billing_jar.empty()) {
     // The first two options shorten the startup of the JVM.
@@ -80,9 +79,10 @@ void Shop::add(Process::Command command) {
   start(static_cast<Service>(size() - 1));
 }
 
-void Shop::start_relay(const std::string& dir, const std::string& database, const std::string& coordinators) {
+void Shop::start_agent(const std::string& dir, const std::string& database, const Options& options) {
   constexpr const char* config = R"([databases.payments-db]
 url = "{}"
+serve = {}
 
 [services.couriers]
 url = "http://{}"
@@ -93,12 +93,12 @@ service = "couriers"
 path = "/events"
 )";
   const std::string path = dir + "/agent.toml";
-  std::ofstream(path) << fmt::format(config, database, local(ports_[3]));
+  std::ofstream(path) << fmt::format(config, database, options.agent_serves_payments, local(ports_[3]));
 
-  relay_.emplace(Process::Command{.args = {VOW_BINARY, "agent", "--config", path},
-                                  .environment = {{"VOW_ENDPOINTS", coordinators}},
-                                  .log = dir + "/relay.log"});
-  relay_->start();
+  agent_.emplace(Process::Command{.args = {VOW_BINARY, "agent", "--config", path},
+                                  .environment = {{"VOW_ENDPOINTS", options.coordinators}},
+                                  .log = dir + "/agent.log"});
+  agent_->start();
 }
 
 void Shop::start(Service service) {
@@ -117,7 +117,7 @@ void Shop::start(Service service) {
 }
 
 void Shop::stop() {
-  if (relay_) relay_->stop();
+  if (agent_) agent_->stop();
   for (auto& child : processes_) child->stop();
 }
 

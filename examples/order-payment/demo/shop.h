@@ -25,6 +25,7 @@ class Shop {
     std::map<std::string, std::string> programs;  // executables that replace C++ services, by service name
     std::string billing_jar;                      // empty for a shop without the billing service
     std::string seata_coordinators;
+    bool agent_serves_payments = false;  // the agent also finishes the branches of the payments service
   };
   // Starts the services, waits until they are healthy, and stocks `quantity` units of tea at 3 cents each.
   Shop(const std::string& dir, const Databases& databases, const Options& options, std::int64_t quantity);
@@ -70,13 +71,13 @@ class Shop {
   }
   // Adds the next service, and starts it.
   void add(Process::Command command);
-  // Starts `vow agent` for the messages of the payments service.
-  void start_relay(const std::string& dir, const std::string& database, const std::string& coordinators);
+  // Starts `vow agent` for the database of the payments service.
+  void start_agent(const std::string& dir, const std::string& database, const Options& options);
 
   const std::vector<std::uint16_t> ports_;
   ResponseGate gate_;
   std::vector<std::unique_ptr<Process>> processes_;
-  std::optional<Process> relay_;  // unset if the payments service is its own relay
+  std::optional<Process> agent_;  // unset if the payments service is its own relay
 };
 
 }  // namespace vow::demo

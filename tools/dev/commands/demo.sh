@@ -3,7 +3,7 @@
 # Runs a shop of three services while killing services and coordinators, then audits all databases.
 #
 #   --db KIND        sqlite (default); postgres, mariadb or mysql, on private servers; or mixed: SQLite, PostgreSQL and
-#                    MariaDB together
+#                    MariaDB together; with postgres, mysql and mixed, an agent releases the row of a service that stays down
 #   --polyglot       run orders in Go, payments in Python and inventory in C++, and add billing in Java (Spring Boot with
 #                    Seata's client), all on PostgreSQL; installs a JDK and Maven, the Python packages under build, and
 #                    Go too (with micromamba) if yours is missing or too old
