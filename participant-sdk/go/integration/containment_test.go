@@ -20,7 +20,7 @@ import (
 	"vow.invalid/vow/vowsql"
 )
 
-func TestOnlyTheWaitsForAResultOutlastAnOutage(t *testing.T) {
+func TestOutageFailsNewRequestsButNotTheWaitForAnOutcome(t *testing.T) {
 	t.Parallel()
 	var isCut atomic.Bool
 	s := startService(t, vow.Config{
@@ -36,15 +36,20 @@ func TestOnlyTheWaitsForAResultOutlastAnOutage(t *testing.T) {
 	})
 
 	// Each of these would otherwise wait for at least the call timeout.
+	xid := strings.Repeat("0", 40)
+	limited, stop := context.WithTimeout(background, 10*time.Second)
+	defer stop()
 	start := time.Now()
-	_, err := s.Lock(background, s.name+"-other", vow.LockOptions{})
+	_, err := s.Lock(limited, s.name+"-other", vow.LockOptions{})
 	expectError(t, err, vow.ErrUnavailable)
+	_, err = s.WaitForSaga(limited, xid)
+	expectError(t, err, vow.ErrOutcomeUnknown)
 	lock.Unlock()
 	expect(t, "a prompt return", time.Since(start) < 2*time.Second, true)
 
 	ctx, cancel := context.WithTimeout(background, 100*time.Millisecond)
 	defer cancel()
-	_, err = s.WaitForSaga(ctx, strings.Repeat("0", 40))
+	_, err = s.WaitForOutcome(ctx, xid)
 	expectError(t, err, context.DeadlineExceeded)
 }
 
