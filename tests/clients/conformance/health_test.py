@@ -24,6 +24,11 @@ def findings(bank):
     return [finding for finding in status["findings"] if finding.get("resource")]
 
 
+def resources_with(bank, kind):
+    """Returns the resources that have a finding of the kind."""
+    return {finding["resource"] for finding in findings(bank) if finding["kind"] == kind}
+
+
 def await_findings(bank, kind):
     """Returns a finding of the kind for each program."""
     def find():

@@ -13,6 +13,7 @@ unix_socket_dir =
 auth_type = any
 pool_mode = transaction
 max_client_conn = 300
+default_pool_size = {pool_size}
 server_round_robin = 1
 server_login_retry = 0.1
 """
@@ -21,13 +22,13 @@ server_login_retry = 0.1
 class Pooler:
     """Has the interface of the server behind it. Only `url`, `port` and `query` lead through the pooler."""
 
-    def __init__(self, sandbox, server):
+    def __init__(self, sandbox, server, pool_size=20):
         self._server, self.port = server, free_port()
         self._psql = postgres_binaries() / "psql"
 
         user = unprivileged("postgres")
         file = sandbox.directory(user) / "pgbouncer.ini"
-        file.write_text(CONFIGURATION.format(server_port=server.port, port=self.port))
+        file.write_text(CONFIGURATION.format(server_port=server.port, port=self.port, pool_size=pool_size))
         file.chmod(0o644)
         sandbox.spawn("pgbouncer", ["/usr/sbin/pgbouncer", file], user=user).wait_for_port(self.port)
 

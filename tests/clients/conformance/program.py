@@ -6,7 +6,8 @@ import os
 import signal
 
 from conformance.proxy import Network, Trap
-from processes import free_port
+from conformance.transfers import MESSAGES
+from processes import free_port, wait_until
 from servers import Sqlite, request
 
 ACCOUNTS = 20
@@ -56,6 +57,11 @@ class Database:
     def gain(self):
         return int(self.query("SELECT sum(balance) FROM account")[0]) - ACCOUNTS * BALANCE
 
+    def wait_until_unlocked(self, account):
+        """Waits until no branch locks the account. The wait is shorter than the timeouts of the transactions."""
+        query = f"SELECT id FROM account WHERE id = {account} FOR UPDATE NOWAIT"
+        wait_until(f"account {account} is unlocked", lambda: self.query(query), timeout=25)
+
     def reservations(self):
         """Returns the accounts with a reservation, and the xids of the open rows in vow_branch."""
         return self.query("SELECT id FROM account WHERE reserved <> 0;"
@@ -69,7 +75,7 @@ class Program:
         self.sdk, self.database, self.name = sdk, database, database.name
         self.modes = sdk.modes(database.server.name)
         self.network = sandbox.enter_context(contextlib.closing(Network()))
-        self._sandbox = sandbox
+        self._sandbox, self._cluster = sandbox, cluster
         self._route = self.network.proxy if is_proxied else lambda channel, port: port
 
         self.port = free_port()
@@ -78,7 +84,7 @@ class Program:
         self._environment = inherited_environment() | {
             "VOW_ENDPOINTS": ",".join(f"127.0.0.1:{port}" for port in endpoints), "BANK_PORT": str(self.port),
             "BANK_NAME": self.name, "BANK_RECOVERY_MS": str(RECOVERY_MS), "BANK_LEASE_MS": str(LEASE_MS),
-            **dict(environment)}
+            "VOW_PROCESS": f"{self.name}:{self.port}", **dict(environment)}
         self.deploy()
 
     def deploy(self):
@@ -120,6 +126,16 @@ class Program:
             yield
         finally:
             self.process.signal(signal.SIGCONT)
+
+    def sessions(self):
+        """Returns the IDs of the program's sessions that the leader has."""
+        sessions = self._cluster.get("/v1/sessions")["sessions"]
+        return {session["session"] for session in sessions if session["process"] == self._environment["VOW_PROCESS"]}
+
+    def end_partition(self):
+        """Heals the network, and waits for the program's next scan. Until then, it may reject work without waiting."""
+        self.network.heal()
+        self.trap("after", MESSAGES["reconcile"], lambda: True).wait()
 
     def trap(self, moment, message, action):
         self.network.trap = Trap(moment, message, action)

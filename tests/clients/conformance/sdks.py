@@ -15,6 +15,7 @@ class Sdk:
     xa_databases: tuple = ("postgres", "mysql")
     quick_databases: tuple = ("postgres", "mysql")  # the quick run repeats a scenario only on these
     is_ambient: bool = True  # the transaction travels in a context, and not in an argument of its own
+    control_option: str = ""  # the option that BANK_CONTROL_DATABASE sets
 
     @property
     def xa_servers(self):
@@ -29,9 +30,10 @@ CPP_BANK = os.environ.get("VOW_CPP_BANK", ROOT / "build/dev/tests/clients/confor
 
 PYTHON_BANK = (BUILD / "venv/bin/python", ROOT / "participant-sdk/python/conformance/main.py")
 
-CPP = Sdk("Cpp", (CPP_BANK,), "client.listen", DATABASES, quick_databases=("postgres", "mariadb"), is_ambient=False)
-PYTHON = Sdk("Python", PYTHON_BANK)
-GO = Sdk("Go", (BUILD / "conformance-go",))
+CPP = Sdk("Cpp", (CPP_BANK,), "client.listen", DATABASES, quick_databases=("postgres", "mariadb"), is_ambient=False,
+          control_option="phase_two_connect")
+PYTHON = Sdk("Python", PYTHON_BANK, control_option="phase_two_connect")
+GO = Sdk("Go", (BUILD / "conformance-go",), control_option="PhaseTwoDSN")
 SDKS = (CPP, PYTHON, GO)
 
 # The Python program with an enlisted SQLAlchemy engine. The arguments are the drivers for PostgreSQL and for MySQL.

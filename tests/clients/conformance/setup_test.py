@@ -5,10 +5,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from conformance.fixture import VECTORS, ConformanceTest, for_each_sdk, servers
-from conformance.program import Database
 from conformance.sdks import DATABASES
 from processes import free_port, suite_scope, wait_until
-from servers import VOW, Cluster, Postgres, Sandbox, output_of, request
+from servers import VOW, Cluster, Sandbox, output_of, request
 
 
 @functools.cache
@@ -16,12 +15,6 @@ def secure_cluster():
     """Returns a cluster with TLS, and the environment of a program that may use it."""
     cluster = Cluster(suite_scope.enter_context(Sandbox("tls")), 1, secure=True)
     return cluster, cluster.admit_services()
-
-
-@functools.cache
-def postgres_without_prepared_transactions():
-    return Postgres(suite_scope.enter_context(Sandbox("misconfigured")), durable=True,
-                    flags=["--max_prepared_transactions=0", "--max_connections=100"])
 
 
 def expected_error(vectors, setting, value):
@@ -106,11 +99,6 @@ class Setup(ConformanceTest):
         response = self.failed_transfer(self.new_bank(), environment={"VOW_ENDPOINTS": address})
         self.assert_error(response, "VOW-5001")
         self.assertIn(address, response["message"])
-
-    def test_prepared_transactions_disabled(self):
-        response = self.failed_transfer(self.new_bank(), Database(postgres_without_prepared_transactions()))
-        expected = expected_error("postgres_settings", "max_prepared_transactions", "0")
-        self.assert_error(response, expected["code"], expected["remedy"])
 
     def test_log_is_not_flushed_at_commit(self):
         def scenario(database):

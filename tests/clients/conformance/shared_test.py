@@ -5,7 +5,6 @@ import json
 from conformance.calls import Caller, Journal, fixed_response, in_sequence
 from conformance.fixture import QUICK, ConformanceTest, background, for_each_sdk, nightly, on_databases, on_postgres
 from conformance.proxy import Network
-from processes import wait_until
 
 SHARED = "/serve/shared"
 STICKY_HOST = "127.0.0.2"
@@ -15,12 +14,6 @@ RELEASE = f"UPDATE account SET reserved = reserved - 1 WHERE id = {LOCKED_ACCOUN
 DUPLICATE_KEY = "INSERT INTO account VALUES (0, 0, 0)"
 
 on_both_servers = on_databases("postgres", "mysql")
-
-
-def wait_until_unlocked(service):
-    """An unprepared branch shows only in its locks. The wait is shorter than the transactions' timeouts."""
-    query = f"SELECT id FROM account WHERE id = {LOCKED_ACCOUNT} FOR UPDATE NOWAIT"
-    wait_until("the shared branch has released its locks", lambda: service.database.query(query), timeout=20)
 
 
 def create_then_get(journal, url, first=(), second=()):
@@ -43,7 +36,7 @@ class Shared(ConformanceTest):
         self.assertEqual(journal.visible(service), ["created", "seen"])
 
         self.assert_outcome(initiator.post("/run", work=work | {"fail": True}, timeout_ms=60_000, attempts=1), "rolled_back")
-        wait_until_unlocked(service)
+        service.database.wait_until_unlocked(LOCKED_ACCOUNT)
         self.assertEqual(journal.final(service), ["created", "seen"])
 
     @on_both_servers
@@ -103,7 +96,7 @@ class Shared(ConformanceTest):
             reply = caller.call(service, SHARED, failure)
             self.assertEqual((reply.status >= 400, reply.branches), (True, None), reply)
 
-            wait_until_unlocked(service)
+            service.database.wait_until_unlocked(LOCKED_ACCOUNT)
             self.assertEqual(caller.commit(), "rolled_back")
 
         self.assertEqual(journal.final(service), [])
@@ -138,7 +131,7 @@ class Shared(ConformanceTest):
         service.kill()  # A new process has no cached response.
         service.start()
         caller.call(service, SHARED, work, path=1)
-        wait_until_unlocked(service)
+        service.database.wait_until_unlocked(LOCKED_ACCOUNT)
         self.assertEqual(journal.final(service), ["once"])
 
     @nightly
@@ -160,7 +153,7 @@ class Shared(ConformanceTest):
         self.assert_listed(Caller(bank, timeout_s=4).call(service, SHARED, {"xa": [RESERVE]}))
 
         service.network.partition()
-        wait_until_unlocked(service)
+        service.database.wait_until_unlocked(LOCKED_ACCOUNT)
         service.network.heal()
         bank.check()
 

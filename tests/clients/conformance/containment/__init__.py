@@ -1,0 +1,1 @@
+"""The failure of one party, which must not stop the others."""

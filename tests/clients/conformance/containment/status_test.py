@@ -1,0 +1,116 @@
+"""The resources that `vow status` remembers across a restart of the leader."""
+import signal
+
+from conformance.branches import Branch
+from conformance.containment.agent_test import start_agent
+from conformance.containment.scenarios import ContainmentTest, nightly_except
+from conformance.fixture import for_each_sdk, nightly, servers
+from conformance.health_test import resources_with
+from conformance.program import Database, inherited_environment
+from conformance.sdks import CPP, PYTHON
+from processes import wait_until
+
+# Exits normally after one transaction, without closing its client.
+SCRIPT = """
+import sys
+
+import vow
+from vow.postgres import Postgres
+
+client = vow.Client()
+database = Postgres(client, "script", sys.argv[1])
+client.run(lambda _: database.connection().execute("UPDATE account SET reserved = 0"), "script")
+"""
+
+
+def abandon_branch(bank, service):
+    """Returns an undecided branch, which is prepared, and whose only service has died."""
+    committed = Branch(bank, service).prepare()  # The resource's name precedes this commit in the log.
+    committed.commit()
+    committed.await_confirmation()
+
+    branch = Branch(bank, service).prepare()
+    service.kill()
+    return branch
+
+
+def restart_leader(bank):
+    leader = bank.cluster.leader()
+    leader.process.kill()
+    leader.process.start()
+    bank.cluster.leader()
+
+
+def abandoned_resources(bank):
+    return resources_with(bank, "resource_abandoned")
+
+
+def await_abandonment(bank, service):
+    """Returns all resources with the finding, once the service's resource has it."""
+    def find():
+        found = abandoned_resources(bank)
+        return service.name in found and found
+
+    return wait_until(f"{service.name} is reported as abandoned", find, interval=0.3)
+
+
+@for_each_sdk
+class Abandoned(ContainmentTest):
+    @nightly_except(CPP)
+    def test_finding_outlasts_the_leader_until_an_agent_scans(self):
+        def scenario(bank, service):
+            branch = abandon_branch(bank, service)
+            restart_leader(bank)
+            await_abandonment(bank, service)
+
+            branch.roll_back()
+            start_agent(bank, service.name, service.database)
+            wait_until("the finding has cleared", lambda: service.name not in abandoned_resources(bank), interval=0.3)
+
+        self.on_servers(scenario, ["postgres"])
+
+
+@nightly
+class NotAbandonedPython(ContainmentTest):
+    """A resource that is abandoned shows when the new leader has begun to report such resources."""
+
+    sdk = PYTHON
+
+    def assert_only_witness_is_abandoned(self, bank, witness):
+        branch = abandon_branch(bank, witness)
+        restart_leader(bank)
+        self.assertEqual(await_abandonment(bank, witness), {witness.name})
+
+        branch.roll_back()
+        witness.start()
+
+    def test_retired_resource_stays_forgotten(self):
+        def scenario(bank, witness):
+            service = bank.add(self.sdk, "postgres")
+            branch = abandon_branch(bank, service)
+            restart_leader(bank)
+            await_abandonment(bank, service)
+
+            branch.roll_back()
+            branch.finish_manually("ROLLBACK")
+            bank.cluster.vow("participants", "retire", service.name, "--reason=the service is gone")
+            self.assertNotIn(service.name, abandoned_resources(bank))
+
+            wait_until("the witness has a session", witness.sessions)
+            self.assert_only_witness_is_abandoned(bank, witness)
+
+        self.on_servers(scenario, ["postgres"])
+
+    def test_normal_exit_leaves_no_finding(self):
+        def scenario(bank, witness):
+            server = servers().databases["postgres"]
+            environment = inherited_environment() | {"VOW_ENDPOINTS": bank.cluster.addresses(self.sdk.listener)}
+            bank.sandbox.run("script", [self.sdk.command[0], "-c", SCRIPT, Database(server).url], environment=environment)
+
+            agent = start_agent(bank, "stopped", Database(server))
+            agent.process.signal(signal.SIGTERM)
+            self.assertEqual(agent.process.wait(), 0)
+
+            self.assert_only_witness_is_abandoned(bank, witness)
+
+        self.on_servers(scenario, ["postgres"])
