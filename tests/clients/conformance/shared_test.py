@@ -154,7 +154,7 @@ class Shared(ConformanceTest):
 
         service.network.partition()
         service.database.wait_until_unlocked(LOCKED_ACCOUNT)
-        service.network.heal()
+        service.end_partition()
         bank.check()
 
     def test_calls_must_reach_one_process(self):

@@ -204,7 +204,7 @@ class Transactions(ConformanceTest):
             transfer = bank.transfer(initiator.modes[0])
             trap = initiator.trap(moment, MESSAGES["commit"], initiator.network.partition)
             response = with_fault(trap, lambda: transfer.run(timeout_ms=SHORT_TIMEOUT_MS, attempts=5))
-            initiator.network.heal()
+            initiator.end_partition()
             self.assert_error(response, "VOW-2008")
             self.assertEqual(bank.check()[transfer], actual_outcome)
 

@@ -11,7 +11,9 @@ from processes import wait_until
 
 # After this time, a reader turns to other databases, which may have no stuck branch.
 TIMEOUT_MS = 3000
-# The fault that excuses each cause of a failure. Any fault can prevent a snapshot from opening, which is VOW-5087.
+# Any fault can prevent a snapshot from opening, or leave its reader without a session.
+OPENING_FAILURES = ("VOW-5087", "VOW-5001")
+# The fault that excuses each other cause of a failure.
 EXCUSES = {"VOW-5089": "restart", "driver": "restart", "no_response": "service_kill"}
 
 
@@ -24,7 +26,7 @@ class Failure:
     message: str
 
     def is_expected(self, history):
-        return self.cause == "VOW-5087" or any(
+        return self.cause in OPENING_FAILURES or any(
             injection.name == EXCUSES.get(self.cause) and injection.start <= self.end and self.start <= injection.end
             for injection in history.injections)
 

@@ -195,7 +195,7 @@ class RegisteredInitiator(ConformanceTest):
             transfer = bank.transfer("xa")
             trap = initiator.trap(moment, MESSAGES["conclude"], initiator.network.partition)
             response = with_fault(trap, functools.partial(transfer.run, None, SHORT_TIMEOUT_MS, 5, registered=True))
-            initiator.network.heal()
+            initiator.end_partition()
 
             self.assert_error(response, "VOW-2008")
             self.assertEqual(bank.check()[transfer], actual_outcome)

@@ -148,8 +148,10 @@ class SnapshotTest(ConformanceTest):
         server = Pooler(bank.sandbox, shared("postgres")) if setup == "pgbouncer" else shared(setup)
 
         # On MySQL, the first writer's recovery would commit the branch that a scenario withholds from the second.
-        bank.add(CPP, Database(server), WITHOUT_RECOVERY)
-        bank.add(CPP, Database(server), WITHOUT_RECOVERY)
+        # That scenario also costs the second writer its session, for which the next one must wait.
+        environment = WITHOUT_RECOVERY | {"BANK_COORDINATOR_TIMEOUT_MS": "600000"}
+        bank.add(CPP, Database(server), environment)
+        bank.add(CPP, Database(server), environment)
         bank.add(self.sdk, "postgres")
 
     def assert_values(self, response, *values):
