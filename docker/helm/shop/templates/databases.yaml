@@ -10,7 +10,7 @@ kind: ConfigMap
 metadata:
   name: mariadb
 data:
-  # Lets the SDK detect read-only branches and skip preparing them, and `vow recover resolve` see old sessions.
+  # Lets the SDK detect a call that waits for its own transaction, and `vow recover resolve` see old sessions.
   rights.sql: GRANT PROCESS ON *.* TO 'shop'@'%';
 {{- range $name, $port := dict "postgres" 5432 "mariadb" 3306 }}
 ---
