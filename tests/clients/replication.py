@@ -30,7 +30,7 @@ class Pair:
     def __init__(self, sandbox, name, flags=()):
         self.name, self._sandbox = name, sandbox
         self.primary = MEMBERS[name](sandbox, durable=True, flags=[*MEMBERS[name].replication_flags, *flags])
-        self.admin_database = self.primary.admin_database
+        self.admin_database, self.recovery_user = self.primary.admin_database, self.primary.recovery_user
         self._demoted = None
         self._address = self._new_address()
         self._add_standby_and_open()
@@ -39,8 +39,8 @@ class Pair:
     def port(self):
         return self._address.port
 
-    def url(self, database):
-        return self.primary.url(database).replace(f":{self.primary.port}/", f":{self.port}/")
+    def url(self, database, user=None):
+        return self.primary.url(database, user).replace(f":{self.primary.port}/", f":{self.port}/")
 
     def query(self, database, sql):
         return self.primary.query(database, sql)

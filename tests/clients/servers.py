@@ -15,6 +15,9 @@ from processes import BUILD, ROOT, Process, free_port, wait_until
 
 VOW = os.environ.get("VOW_BINARY", ROOT / "build/dev/cli/vow")
 
+# The database users with exactly the documented privileges: of a service, of `vow recover`, and of `vow dump`.
+SERVICE, RECOVERY, DUMPER = "service", "recovery", "dumper"
+
 
 class Sandbox(contextlib.ExitStack):
     """Owns processes and data directories until it is closed. The logs remain in `log_root`/NAME."""
@@ -79,14 +82,14 @@ def unprivileged(user):
 
 
 class Server:
-    """A database server. Subclasses set `name`, and their `start(data)` sets `data`, `port` and `process`."""
+    """A database server. Subclasses set `name`, and their `start(data)` sets `data`, `port` and `process`.
+
+    `query`, and a `url` without a user, connect as the superuser.
+    """
 
     def wait_until_ready(self):
         wait_until(f"{self.name} is ready; see {self.process.log}", lambda: self.query(self.admin_database, "SELECT 1"),
                    timeout=120)
-
-    def create(self, database, options=""):
-        self.query(self.admin_database, f"CREATE DATABASE {database} {options}")
 
     def crash_and_restart(self):
         self.process.kill()
@@ -108,7 +111,8 @@ def postgres_binaries():
 
 
 class Postgres(Server):
-    name, admin_database = "postgres", "postgres"
+    name, admin_database, superuser = "postgres", "postgres", "test"
+    recovery_user = SERVICE
 
     def __init__(self, sandbox, durable=False, flags=()):
         self._sandbox, self._user = sandbox, unprivileged("postgres")
@@ -119,9 +123,31 @@ class Postgres(Server):
         self._psql = self._binaries / "psql"  # The psql in PATH is a slow Perl wrapper.
 
         data = sandbox.directory(self._user)
-        sandbox.run("postgres", [self._binaries / "initdb", data, "-U", "test", "--auth=trust", "--no-sync",
+        sandbox.run("postgres", [self._binaries / "initdb", data, "-U", self.superuser, "--auth=trust", "--no-sync",
                                  "--locale=C", "--encoding=UTF8"], user=self._user, directory=data)
         self.start(data)
+        self._create_users()
+
+    def _create_users(self):
+        self._query_without_standby("postgres", f"CREATE USER {SERVICE}; CREATE USER {DUMPER} IN ROLE pg_read_all_data")
+        for database in ("postgres", "template1"):
+            self._grant(database)
+
+    def _grant(self, database):
+        """Lets the service create tables, and use the application's, which the tests create as the superuser."""
+        self._query_without_standby(database, f"""
+            GRANT CREATE ON SCHEMA public TO {SERVICE};
+            ALTER DEFAULT PRIVILEGES GRANT USAGE, CREATE ON SCHEMAS TO {SERVICE};
+            ALTER DEFAULT PRIVILEGES GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO {SERVICE};
+            ALTER DEFAULT PRIVILEGES GRANT USAGE ON SEQUENCES TO {SERVICE}""")
+
+    def _query_without_standby(self, database, sql):
+        self.query(database, f"SET synchronous_commit = local; {sql}")
+
+    def create(self, database, options=""):
+        self.query("postgres", f"CREATE DATABASE {database} {options}")
+        if "template0" in options:  # Any other database inherits the privileges from template1.
+            self._grant(database)
 
     def start(self, data):
         self.data, self.port = data, free_port()
@@ -131,8 +157,13 @@ class Postgres(Server):
                                            kill_signal=signal.SIGQUIT)
         self.wait_until_ready()
 
-    def url(self, database):
-        return f"postgresql://test@127.0.0.1:{self.port}/{database}"
+    def url(self, database, user=None):
+        return f"postgresql://{user or self.superuser}@127.0.0.1:{self.port}/{database}"
+
+    def admit_reader(self):
+        """Returns the environment for the examples of the documentation, whose service also runs `createdb`."""
+        self.query("postgres", f"ALTER USER {SERVICE} CREATEDB")
+        return {"PGHOST": "127.0.0.1", "PGPORT": str(self.port), "PGUSER": SERVICE}
 
     def query(self, database, sql):
         """Returns the values of all rows as one list of strings."""
@@ -143,7 +174,10 @@ class Postgres(Server):
 
 
 class MysqlFamily(Server):
-    admin_database = "mysql"
+    """Subclasses set `_server_privileges`, the privileges of each user outside its databases."""
+
+    admin_database, superuser = "mysql", "root"
+    recovery_user = RECOVERY
 
     def __init__(self, sandbox, durable=False, flags=()):
         self._sandbox = sandbox
@@ -152,6 +186,20 @@ class MysqlFamily(Server):
         data = sandbox.directory(self._user)
         sandbox.run(self.name, self._install_command(data), user=self._user, directory=data)
         self.start(data)
+        self._create_users()
+
+    def _create_users(self):
+        statements = ["SET sql_log_bin = 0"]  # A logged statement would wait for a standby, which does not exist yet.
+        for user, privileges in self._server_privileges.items():
+            statements.append(f"CREATE USER '{user}'")
+            statements += [f"GRANT {privilege} TO '{user}'" for privilege in privileges]
+        self.query("mysql", ";".join(statements))
+
+    def create(self, database, options=""):
+        self.query("mysql", f"""
+            CREATE DATABASE {database} {options};
+            GRANT CREATE, SELECT, INSERT, UPDATE, DELETE ON {database}.* TO '{SERVICE}', '{RECOVERY}';
+            GRANT SELECT, SHOW VIEW, TRIGGER, EVENT ON {database}.* TO '{DUMPER}';""")
 
     def start(self, data):
         self.data, self.port = data, free_port()
@@ -160,8 +208,8 @@ class MysqlFamily(Server):
         self.process = self._sandbox.spawn(f"{self.name}-{self.port}", command, user=self._user, directory=data)
         self.wait_until_ready()
 
-    def url(self, database):
-        return f"mysql://root@127.0.0.1:{self.port}/{database}"
+    def url(self, database, user=None):
+        return f"mysql://{user or self.superuser}@127.0.0.1:{self.port}/{database}"
 
     def query(self, database, sql):
         """Returns the values of all rows as one list of strings."""
@@ -177,6 +225,7 @@ class MysqlFamily(Server):
 class Mariadb(MysqlFamily):
     name, list_prepared = "mariadb", "XA RECOVER FORMAT='SQL'"
     _user = unprivileged("mysql")
+    _server_privileges = {SERVICE: ["PROCESS ON *.*"], RECOVERY: ["PROCESS ON *.*"], DUMPER: ["SELECT ON mysql.proc"]}
 
     def _common_flags(self, data):
         return ["--no-defaults", f"--datadir={data}/data", f"--tmpdir={data}", "--skip-name-resolve",
@@ -197,6 +246,9 @@ class Mysql(MysqlFamily):
     name, list_prepared = "mysql", "XA RECOVER"
     _user = None  # The binary may be readable only by root. Other users ignore --user.
     _binary_log = "--skip-log-bin"
+    _server_privileges = {SERVICE: ["XA_RECOVER_ADMIN ON *.*", "SELECT ON performance_schema.*"],
+                          RECOVERY: ["XA_RECOVER_ADMIN, PROCESS ON *.*", "SELECT ON performance_schema.*"],
+                          DUMPER: ["XA_RECOVER_ADMIN, SHOW_ROUTINE ON *.*"]}
 
     def _mysqld(self, data):
         return [ROOT / "build/mysql/mysqld", "--no-defaults", f"--datadir={data}/data", f"--tmpdir={data}",
@@ -213,12 +265,12 @@ class Mysql(MysqlFamily):
 class Sqlite:
     """A directory of SQLite files, with the interface of a server."""
 
-    name, port = "sqlite", None
+    name, port, recovery_user = "sqlite", None, None
 
     def __init__(self, sandbox):
         self._directory = sandbox.directory()
 
-    def url(self, database):
+    def url(self, database, user=None):
         return f"sqlite:{self._directory / database}"
 
     def connect(self, database):

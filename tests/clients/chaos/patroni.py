@@ -54,6 +54,7 @@ class Patroni(Postgres):
         self.port = free_port()
         self.process = start_haproxy(sandbox, self.port, self._members)
         self._wait_for_standbys()
+        self._create_users()
 
     def fail_over(self, kind):
         self.fail_primary(kind)
@@ -109,7 +110,7 @@ class Member:
                 "bin_dir": str(postgres_binaries()),
                 "data_dir": str(self._data),
                 "pgpass": str(directory / "pgpass"),
-                "authentication": {"superuser": {"username": "test"}, "replication": {"username": "replicator"}},
+                "authentication": {"superuser": {"username": Postgres.superuser}, "replication": {"username": "replicator"}},
                 "basebackup": ["no-sync", {"checkpoint": "fast"}],
                 "parameters": {"unix_socket_directories": "", "dynamic_shared_memory_type": "sysv"},
             },

@@ -32,8 +32,8 @@ class Pooler:
         file.chmod(0o644)
         sandbox.spawn("pgbouncer", ["/usr/sbin/pgbouncer", file], user=user).wait_for_port(self.port)
 
-    def url(self, database):
-        return self._server.url(database).replace(f":{self._server.port}/", f":{self.port}/")
+    def url(self, database, user=None):
+        return self._server.url(database, user).replace(f":{self._server.port}/", f":{self.port}/")
 
     def query(self, database, sql):
         """Fails until the pooler has reconnected after a failover, so that the checks wait for that."""
