@@ -275,7 +275,7 @@ class Expiry(ConformanceTest):
             first, second = bank.add(self.sdk, name), bank.add(self.sdk, name)
             kept = [kind(first.database, before_restore) for kind in self.kinds_of_rows(first.database)]
             evidence[first.database] = kept
-            resources.extend(f"--db={program.name}={program.database.url}" for program in (first, second))
+            resources.extend(f"--db={program.name}={program.database.recovery_url}" for program in (first, second))
             self.assert_outcome(bank.transfer(first.modes[0], [first, second]).run(), "committed")
             await_whole_scan(first.database, 0)
             self.assertEqual([rows.count() for rows in kept], [1] * len(kept))

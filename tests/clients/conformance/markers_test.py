@@ -187,7 +187,7 @@ class Markers(ConformanceTest):
             if database == "postgres":
                 first, last = ["SET search_path = public"], ["SET search_path = ''", "SET synchronous_commit = off"]
             else:
-                first, last = [f"USE {program.name}"], ["USE mysql", "SET sql_select_limit = 0"]
+                first, last = [f"USE {program.name}"], ["USE information_schema", "SET sql_select_limit = 0"]
 
             # The second round gets the connections of the first.
             for mode in program.modes * 2:

@@ -1,11 +1,11 @@
 """PgBouncer in transaction mode."""
 from processes import free_port
-from servers import output_of, postgres_binaries, unprivileged
+from servers import SERVICE, output_of, postgres_binaries, unprivileged
 
 # Round robin moves the clients between server connections.
 CONFIGURATION = """
 [databases]
-* = host=127.0.0.1 port={server_port} user=test
+* = host=127.0.0.1 port={server_port} user={user}
 [pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = {port}
@@ -20,7 +20,7 @@ server_login_retry = 0.1
 
 
 class Pooler:
-    """Has the interface of the server behind it. Only `url`, `port` and `query` lead through the pooler."""
+    """Has the interface of the server behind it. Only `url`, `port` and `query` lead through the pooler, as the service."""
 
     def __init__(self, sandbox, server, pool_size=20):
         self._server, self.port = server, free_port()
@@ -28,7 +28,7 @@ class Pooler:
 
         user = unprivileged("postgres")
         file = sandbox.directory(user) / "pgbouncer.ini"
-        file.write_text(CONFIGURATION.format(server_port=server.port, port=self.port, pool_size=pool_size))
+        file.write_text(CONFIGURATION.format(server_port=server.port, user=SERVICE, port=self.port, pool_size=pool_size))
         file.chmod(0o644)
         sandbox.spawn("pgbouncer", ["/usr/sbin/pgbouncer", file], user=user).wait_for_port(self.port)
 

@@ -8,7 +8,7 @@ import signal
 from conformance.proxy import Network, Trap
 from conformance.transfers import MESSAGES
 from processes import free_port, wait_until
-from servers import Sqlite, request
+from servers import SERVICE, Sqlite, request
 
 ACCOUNTS = 20
 BALANCE = 1000
@@ -37,7 +37,12 @@ class Database:
 
     @property
     def url(self):
-        return self.server.url(self.name)
+        return self.server.url(self.name, SERVICE)
+
+    @property
+    def recovery_url(self):
+        """The URL for `vow recover`."""
+        return self.server.url(self.name, self.server.recovery_user)
 
     def query(self, sql):
         return self.server.query(self.name, sql)

@@ -25,7 +25,7 @@ REGISTERED_BIT = 1 << 55
 
 
 def db(service, url=None):
-    return f"--db={service.name}={url or service.database.url}"
+    return f"--db={service.name}={url or service.database.recovery_url}"
 
 
 class Transaction:
@@ -220,7 +220,7 @@ class RecoveryCpp(ConformanceTest):
         transaction = Transaction(self.bank, "xa")
         second.kill()
         first.database.query(f"CREATE USER {first.name}; GRANT ALL ON {first.name}.* TO {first.name}")
-        without_privilege = db(first, first.database.url.replace("root@", f"{first.name}@"))
+        without_privilege = db(first, first.database.server.url(first.name, first.name))
 
         with first.paused():
             transaction.commit()
@@ -244,7 +244,7 @@ class RecoveryCpp(ConformanceTest):
             database.query(f"ALTER DATABASE {database.name} SET synchronous_commit = remote_apply")
             first, second = self.start_services(database, "postgres")
             database.query(f"CREATE ROLE {first.name} LOGIN; GRANT ALL ON ALL TABLES IN SCHEMA public TO {first.name}")
-            other_role = db(first, database.url.replace("test@", f"{first.name}@"))
+            other_role = db(first, pair.url(first.name, first.name))
 
             transaction = Transaction(self.bank, mode)
             second.kill()
@@ -302,8 +302,8 @@ class RecoveryCpp(ConformanceTest):
         self.lose_cluster(running=[second])
 
         for server, reason in ((former, "the commit did not return"), (pair.standby, "it is read-only")):
-            self.assert_stays_in_doubt(transaction.xid, reason, db(first, server.url(first.name)), db(second), *CONFIRMED,
-                                       SHORT_WAIT)
+            other_server = db(first, server.url(first.name, server.recovery_user))
+            self.assert_stays_in_doubt(transaction.xid, reason, other_server, db(second), *CONFIRMED, SHORT_WAIT)
         self.assert_recovers_commit(transaction)
 
     @nightly
@@ -315,7 +315,7 @@ class RecoveryCpp(ConformanceTest):
             transaction = self.commit_only_in_first()
             self.lose_cluster(running=[second])
 
-            replica = db(first, pair.standby.url(first.name))
+            replica = db(first, pair.standby.url(first.name, pair.recovery_user))
             self.assert_stays_in_doubt(transaction.xid, "it is read-only", replica, db(second), *CONFIRMED)
             self.assert_recovers_commit(transaction)
             pair.standby.query("mysql", "SET GLOBAL read_only = OFF; START REPLICA SQL_THREAD")

@@ -5,6 +5,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from conformance.fixture import VECTORS, ConformanceTest, for_each_sdk, servers
+from conformance.program import Database
 from conformance.sdks import DATABASES
 from processes import free_port, suite_scope, wait_until
 from servers import VOW, Cluster, Sandbox, output_of, request
@@ -151,3 +152,16 @@ class Setup(ConformanceTest):
         response = program.post("/start", saga=bank.transfer("saga").definition(), input=None, key="a")
         self.assert_error(response, "VOW-5036")
         self.assertIn("home", response["message"])
+
+
+class DoctorCpp(ConformanceTest):
+    def test_documented_privileges_suffice(self):
+        def scenario(server):
+            url = Database(servers().databases[server]).url
+            output_of(VOW, "doctor", "--fix", "--db", url, exit_codes=(0, 2))
+
+            # Some settings of the tests' servers cause warnings.
+            [report] = json.loads(output_of(VOW, "doctor", "--db", url, "--output=json", exit_codes=(0, 2)))["databases"]
+            self.assertEqual([check for check in report["checks"] if "grant " in check["remedy"].lower()], [])
+
+        self.in_parallel(scenario, ["postgres", "mysql", "mariadb"])

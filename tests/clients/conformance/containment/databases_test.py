@@ -11,7 +11,7 @@ from conformance.sdks import CPP
 from conformance.setup_test import expected_error
 from conformance.transfers import MESSAGES
 from processes import suite_scope, wait_until
-from servers import Postgres, Sandbox
+from servers import SERVICE, Postgres, Sandbox
 
 POOL_SIZE = 3
 
@@ -42,7 +42,8 @@ class FullPooler(ContainmentTest):
             return self.server.query(self.database.name, "SELECT pid FROM pg_stat_activity "
                                                          "WHERE datname = current_database() AND wait_event_type = 'Lock'")
 
-        service = self.bank.add(self.sdk, self.database, {"BANK_CONTROL_DATABASE": self.server.url(self.database.name)})
+        direct = self.server.url(self.database.name, SERVICE)
+        service = self.bank.add(self.sdk, self.database, {"BANK_CONTROL_DATABASE": direct})
         holder = Branch(self.bank, service).prepare()
 
         # Without a lock timeout, only the holder's commit can free a connection of the pool.

@@ -9,6 +9,7 @@ from conformance.registered.peers import SeataCaller, SeataService
 from conformance.snapshots.parties import (ACQUIRE, OPEN, SERVERS, SETUPS, TIMEOUT_SECONDS, Reader, SnapshotTest,
                                            count_entries, landmark, on_setups, statement)
 from processes import wait_until
+from servers import SERVICE
 
 LIST_PREPARED = statement("pg_prepared_xacts|xa recover")
 
@@ -119,7 +120,7 @@ class Databases(SnapshotTest):
     @on_setups("postgres")
     def test_standby_is_rejected(self, writers, reader):
         with borrowed_pair("postgres", writers.bank) as pair:
-            reader.urls[1] = pair.standby.url("postgres")
+            reader.urls[1] = pair.standby.url("postgres", SERVICE)
             self.assert_fails(reader.read("SELECT 1"), "VOW-5088", writers.second.name)
 
     @on_setups("mysql", "mariadb")
