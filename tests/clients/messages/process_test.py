@@ -8,7 +8,7 @@ from conformance.fixture import nightly
 from messages.fixture import MessagesTest, shared
 from messages.relay import Relay, http_route
 from processes import wait_until
-from servers import VOW, Mariadb, Postgres, output_of, request, unprivileged
+from servers import SERVICE, VOW, Mariadb, Postgres, output_of, request, unprivileged
 
 
 def readiness(relay):
@@ -45,11 +45,11 @@ class RelayProcess(MessagesTest):
         service.publish("t", "k", "first")
         rules = server.data / "pg_hba.conf"
         rules.write_text("host all relay all scram-sha-256\n" + rules.read_text())
-        service.database.query(f"CREATE USER relay SUPERUSER PASSWORD '{password}'; SELECT pg_reload_conf()")
+        service.database.query(f"CREATE USER relay IN ROLE {SERVICE} PASSWORD '{password}'; SELECT pg_reload_conf()")
 
         file = self.sandbox.directory() / "password"
         file.write_text("outdated-password\n")
-        settings = {"url": service.database.url.replace("test@", "relay@"), "password_file": file}
+        settings = {"url": server.url(service.name, "relay"), "password_file": file}
         relay = Relay(self.sandbox, self.cluster, {service.name: settings}, http_route(receiver))
         self.wait_for_error(relay, "password authentication failed")
         self.assertEqual(request(relay.port, "GET", "/livez")[0].status, 200)
