@@ -4,6 +4,7 @@ import re
 from conformance.program import Database, Program
 from conformance.sdks import Sdk
 from seata.service import JDBC_URLS, java_command, raft_registry, seata_tables
+from servers import SERVICE
 
 JAVA = Sdk("Java", command=())
 TIMEOUT_MS = 30_000
@@ -20,7 +21,7 @@ class JavaDatabase(Database):
 
     @property
     def jdbc_url(self):
-        return JDBC_URLS[self.server.name].format(address=f"127.0.0.1:{self.server.port}", database=self.name)
+        return JDBC_URLS[self.server.name].format(address=f"127.0.0.1:{self.server.port}", database=self.name, user=SERVICE)
 
     def reservations(self):
         """Returns the accounts with a reservation, and the xids of the tries in Seata's fence."""

@@ -9,10 +9,10 @@ from processes import BUILD, free_port
 LATEST = "2.6.0"
 BALANCE = 1000
 JDBC_URLS = {
-    "postgres": "jdbc:postgresql://{address}/{database}?user=test",
-    "mariadb": "jdbc:mariadb://{address}/{database}?user=root",
+    "postgres": "jdbc:postgresql://{address}/{database}?user={user}",
+    "mariadb": "jdbc:mariadb://{address}/{database}?user={user}",
     # MariaDB's driver would otherwise accept this URL too.
-    "mysql": "jdbc:mysql://{address}/{database}?user=root&useSSL=false&disableMariaDbDriver",
+    "mysql": "jdbc:mysql://{address}/{database}?user={user}&useSSL=false&disableMariaDbDriver",
 }
 
 
@@ -58,7 +58,7 @@ class Database:
     def __init__(self, server, name, accounts=2):
         self.server, self.name = server, name
         server.create(name)
-        self.url = JDBC_URLS[server.name].format(address=f"127.0.0.1:{server.port}", database=name)
+        self.url = JDBC_URLS[server.name].format(address=f"127.0.0.1:{server.port}", database=name, user=server.superuser)
         self.query(f"""
             CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL CHECK (balance > -1000000000), reserved INT);
             INSERT INTO account
