@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from conformance.program import inherited_environment
 from conformance.sdks import CPP, GO, PYTHON, Sdk
 from processes import BUILD, ROOT, free_port, wait_until
+from servers import SERVICE
 
 EXAMPLES = ROOT / "examples/frameworks"
 WORKERS = 4
@@ -77,7 +78,7 @@ class Database:
 
     @property
     def url(self):
-        return self.server.url(self._name)
+        return self.server.url(self._name, SERVICE)
 
     def query(self, sql):
         return self.server.query(self._name, sql)

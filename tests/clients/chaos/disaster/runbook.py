@@ -122,7 +122,7 @@ class Runbook:
 
     def _databases(self, omitted=None):
         services = [service for service in self._system.services if service is not omitted]
-        return [f"--db={service.name}={service.database.url}" for service in services]
+        return [f"--db={service.name}={service.database.recovery_url}" for service in services]
 
     def _resolve_arguments(self, flags, omitted=None):
         return ["recover", "resolve", "--output=json", *flags, *self._databases(omitted)]

@@ -6,7 +6,7 @@ from pathlib import Path
 from chaos.snapshots.ledger import Contents
 from chaos.snapshots.readers import resource_of
 from chaos.system import SINGLE_SERVERS
-from servers import output_of, postgres_binaries
+from servers import DUMPER, output_of, postgres_binaries
 
 
 @dataclass
@@ -52,7 +52,7 @@ class Dumps:
     def _option(self, service):
         # The URL bypasses PgBouncer, because `vow dump` rejects a pooler.
         server = self._system.servers[service.database.server.name]
-        return f"--db={resource_of(service)}={server.url(service.name)}"
+        return f"--db={resource_of(service)}={server.url(service.name, DUMPER)}"
 
 
 def restore(dump, service, server):
