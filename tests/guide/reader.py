@@ -158,8 +158,7 @@ class Reader:
         has_defaults = any("PostgreSQL with default settings" in block.comments for block in self._blocks)
         flags = DEFAULT_POSTGRES_FLAGS if has_defaults else ()
         server = Postgres(self._sandbox, durable=True, flags=flags)  # The SDKs reject a server without fsync.
-        return {"PGHOST": "127.0.0.1", "PGPORT": str(server.port), "PGUSER": "test",
-                "PATH": f"{postgres_binaries()}:{path}"}
+        return server.admit_reader() | {"PATH": f"{postgres_binaries()}:{path}"}
 
     def _wait_for_coordinator(self):
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
