@@ -66,7 +66,7 @@ func TestStalledPreparesAreLimitedAndNeverCancelled(t *testing.T) {
 }
 
 func TestBorrowedConnectionKeepsItsSettings(t *testing.T) {
-	config := vow.Must(pgxpool.ParseConfig(newPostgres()))
+	config := vow.Must(pgxpool.ParseConfig(newPostgresAsSuperuser().String())) // for SET ROLE
 	config.MaxConns = 1
 	pool := vow.Must(pgxpool.NewWithConfig(background, config))
 	defer pool.Close()

@@ -39,8 +39,14 @@ func TestMain(m *testing.M) {
 
 func uniqueName() string { return "db_" + strings.ToLower(rand.Text()) }
 
-// newPostgres returns the URL of a new database with two accounts.
+// newPostgres returns the URL of a new database with two accounts. Its user has only the documented privileges.
 func newPostgres() string {
+	address := newPostgresAsSuperuser()
+	address.User = url.User(os.Getenv("VOW_TEST_POSTGRES_USER"))
+	return address.String()
+}
+
+func newPostgresAsSuperuser() *url.URL {
 	address := vow.Must(url.Parse(os.Getenv("VOW_TEST_POSTGRES")))
 	exec := func(statement string) {
 		conn := vow.Must(pgx.Connect(background, address.String()))
@@ -51,7 +57,7 @@ func newPostgres() string {
 	exec("CREATE DATABASE " + name)
 	address.Path = name
 	exec(schema)
-	return address.String()
+	return address
 }
 
 // service is a client with its own database.

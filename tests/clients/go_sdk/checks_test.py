@@ -6,7 +6,7 @@ import subprocess
 import unittest
 
 from processes import ROOT, suite_scope
-from servers import VOW, Cluster, Mysql, Postgres, Sandbox
+from servers import SERVICE, VOW, Cluster, Mysql, Postgres, Sandbox
 
 SDK = ROOT / "participant-sdk/go"
 EXAMPLES = [ROOT / "examples/order-payment/orders-go", ROOT / "examples/frameworks/gorm"]
@@ -21,6 +21,7 @@ class Servers:
             "VOW_BINARY": str(VOW),
             "VOW_ENDPOINTS": Cluster(self.sandbox, 1).addresses("http.listen"),
             "VOW_TEST_POSTGRES": self.postgres.url("postgres"),
+            "VOW_TEST_POSTGRES_USER": SERVICE,
             "VOW_TEST_MYSQL": f"root@tcp(127.0.0.1:{Mysql(self.sandbox, durable=True).port})/"}
 
 
@@ -69,7 +70,6 @@ class GoSdk(unittest.TestCase):
         postgres, directory = servers().postgres, servers().sandbox.directory()
         (directory / "main.go").write_text(program)
         script = install.replace("/path/to/vow", str(ROOT)) + prepare + run
-        self.check(directory, "bash", "-ec", script, environment=servers().environment | {
-            "PGHOST": "127.0.0.1", "PGPORT": str(postgres.port), "PGUSER": "test"})
+        self.check(directory, "bash", "-ec", script, environment=servers().environment | postgres.admit_reader())
         self.assertEqual([postgres.query(name, "SELECT balance FROM account") for name in ("east", "west")],
                          [["90"], ["110"]])
