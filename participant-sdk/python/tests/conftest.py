@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import web
-from servers import Cluster, Mariadb, Mysql, Postgres, Sandbox
+from servers import SERVICE, Cluster, Mariadb, Mysql, Postgres, Sandbox
 
 import vow
 import vow.postgres
@@ -25,13 +25,13 @@ class Bank:
 
     def __init__(self, client, server):
         self.client, self.server = client, server
+        self.url = server.url("postgres", SERVICE)
         self.east, self.west = self._open(), self._open()
 
     def _open(self):
         name = f"bank{next(_numbers)}"
         self.server.query("postgres", f"create schema {name}; set search_path = {name}; {ACCOUNTS}")
-        url = self.server.url("postgres")
-        return vow.postgres.Postgres(self.client, name, url, options=f"-c search_path={name}", lock_timeout=0.5)
+        return vow.postgres.Postgres(self.client, name, self.url, options=f"-c search_path={name}", lock_timeout=0.5)
 
     def add(self, database, amount):
         database.connection().execute("update account set balance = balance + %s where id = 1", [amount])
@@ -136,7 +136,7 @@ def database(request, bank, tmp_path):
     server = request.getfixturevalue(request.param)
     server.create(name)
     server.query(name, ACCOUNTS)
-    return MySQL(bank.client, name, server.url(name))
+    return MySQL(bank.client, name, server.url(name, SERVICE))
 
 
 def databases(*kinds):

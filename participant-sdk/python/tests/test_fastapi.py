@@ -12,6 +12,7 @@ import pytest
 from conftest import ACCOUNTS
 from fastapi import BackgroundTasks, Depends, FastAPI, HTTPException, Response
 from fastapi.responses import StreamingResponse
+from servers import SERVICE
 from sqlalchemy import NullPool, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from web import TOKEN, TRUSTED, http_client
@@ -67,7 +68,7 @@ def test_calls_share_the_branch_of_an_asynchronous_engine(bank, app, web_servers
     name = f"{bank.west.name}_shared"
     bank.server.create(name)
     bank.server.query(name, ACCOUNTS)
-    url = bank.server.url(name).replace("postgresql:", "postgresql+asyncpg:")
+    url = bank.server.url(name, SERVICE).replace("postgresql:", "postgresql+asyncpg:")
     engine = create_async_engine(url, poolclass=NullPool)
     enlist(bank.client, name, engine)
 

@@ -11,7 +11,7 @@ import psycopg
 import pytest
 from conftest import CREDIT
 from processes import ROOT
-from servers import VOW
+from servers import SERVICE, VOW
 
 import vow
 import vow.httpx
@@ -61,7 +61,7 @@ def test_guide(postgres, tmp_path):
     for name, text in files.items():
         (tmp_path / name).write_text(text)
 
-    environment = {**os.environ, "DATABASE": postgres.url("fixture"), "VOW_BINARY": str(VOW)}
+    environment = {**os.environ, "DATABASE": postgres.url("fixture", SERVICE), "VOW_BINARY": str(VOW)}
     command = [sys.executable, "-m", "pytest", "-q", "-p", "vow.testing.pytest_plugin"]
     output = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=300).stdout
 

@@ -66,8 +66,7 @@ def test_readme(node, postgres):
     assert len(first.splitlines()) <= 25
     for name in ("east", "west"):
         postgres.create(name)
-    environment = {"PGHOST": "127.0.0.1", "PGPORT": str(postgres.port), "PGUSER": "test"}
-    environment = {**os.environ, **environment, "VOW_ENDPOINTS": node.address("http.listen")}
+    environment = {**os.environ, **postgres.admit_reader(), "VOW_ENDPOINTS": node.address("http.listen")}
 
     def run(program):
         result = subprocess.run([sys.executable, "-c", program], env=environment, capture_output=True, timeout=120)

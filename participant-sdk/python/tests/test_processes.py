@@ -15,6 +15,7 @@ from http.client import HTTPConnection
 import pytest
 from conftest import fork
 from processes import ROOT, free_port, wait_until
+from servers import SERVICE
 
 import vow
 from vow.asgi import VowMiddleware
@@ -102,7 +103,11 @@ def shop(tmp_path, node, postgres):
     for file_name, text in files.items():
         (tmp_path / file_name).write_text(text)
 
-    variables = {"RESOURCE": name, "DATABASE": postgres.url(name), "VOW_ENDPOINTS": node.address("http.listen")}
+    variables = {
+        "RESOURCE": name,
+        "DATABASE": postgres.url(name, SERVICE),
+        "VOW_ENDPOINTS": node.address("http.listen"),
+    }
     return {**os.environ, **variables, "HOME": str(tmp_path)}
 
 
@@ -122,7 +127,8 @@ def test_import_neither_connects_nor_starts_a_thread(shop, tmp_path, postgres):
 def test_idle_workers_recover_branches_and_run_steps(server, shop, tmp_path, sandbox, client, postgres):
     name = shop["RESOURCE"]
     with client.transaction(timeout=1) as transaction:
-        postgres.query(name, f"begin; create table lost (); prepare transaction 'vow.{transaction.xid}.a.00000001'")
+        prepare = f"prepare transaction 'vow.{transaction.xid}.a.00000001'"
+        postgres.query(name, f"set role {SERVICE}; begin; create table lost (); {prepare}")
 
     # The shell records its process ID, which the master inherits.
     command = f"echo $$ > master; exec {sys.executable} -m {SERVERS[server].format(port=free_port())}"

@@ -78,7 +78,7 @@ def gunicorn(request, bank, node, tmp_path):
         (tmp_path / "gunicorn.conf.py").write_text(re.search(r"# gunicorn.conf.py\n(.*?)```", guide, re.S)[1])
 
     address = f"127.0.0.1:{free_port()}"
-    settings = {"RESOURCE": bank.west.name, "DATABASE": bank.server.url("postgres")}
+    settings = {"RESOURCE": bank.west.name, "DATABASE": bank.url}
     environment = {**os.environ, **settings, "VOW_ENDPOINTS": node.address("http.listen")}
     command = [sys.executable, "-m", "gunicorn", "service:app", "--timeout", "120", "--bind", address]
 

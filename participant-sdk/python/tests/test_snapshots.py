@@ -10,6 +10,7 @@ import threading
 import pytest
 from conftest import CREDIT
 from processes import wait_until
+from servers import SERVICE
 from sqlalchemy import func, select, text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
@@ -44,7 +45,7 @@ def run_in(shop, scope, function):
 
 
 def test_connection_is_valid_only_in_the_block(client, postgres):
-    reader = vow.postgres.Reader("handles", postgres.url("postgres"))
+    reader = vow.postgres.Reader("handles", postgres.url("postgres", SERVICE))
 
     with client.snapshot(reader, allow_unknown=True) as view:
         cursor = view.connection(reader).cursor()

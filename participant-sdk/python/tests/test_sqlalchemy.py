@@ -13,6 +13,7 @@ import httpx
 import pytest
 from conftest import ACCOUNTS, CREDIT
 from processes import ROOT, free_port, wait_until
+from servers import SERVICE
 from sqlalchemy import StaticPool, create_engine, event, select, text
 from sqlalchemy.exc import DBAPIError, IntegrityError, StatementError
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
@@ -49,7 +50,7 @@ class Shop:
         self.name = f"shop{next(_numbers)}"
         server.create(self.name)
         server.query(self.name, ACCOUNTS)
-        self.url = driver + "://" + server.url(self.name).partition("://")[2]
+        self.url = driver + "://" + server.url(self.name, SERVICE).partition("://")[2]
         self.engines = []
 
     @functools.cached_property
@@ -437,7 +438,8 @@ def test_calls_share_a_branch_and_an_expected_error_reverts_only_its_own(shop):
 @drivers("postgresql+psycopg")
 def test_adapter_of_the_guide(shop):
     guide = (ROOT / "docs/develop/python/databases.md").read_text()
-    example = re.findall("```python\n(.*?)```", guide, re.S)[-1].replace("dbname=orders", shop.server.url(shop.name))
+    url = shop.server.url(shop.name, SERVICE)
+    example = re.findall("```python\n(.*?)```", guide, re.S)[-1].replace("dbname=orders", url)
     names = {"client": shop.client}
     exec(example, names)
 
@@ -735,7 +737,7 @@ def test_asynchronous_consumer(shop):
 
 def test_engine_needs_no_coordinator_outside_transactions(postgres):
     threads, connections = set(threading.enumerate()), []
-    engine = create_engine(postgres.url("postgres").replace("postgresql", "postgresql+psycopg"))
+    engine = create_engine(postgres.url("postgres", SERVICE).replace("postgresql", "postgresql+psycopg"))
     event.listen(engine, "do_connect", lambda *_: connections.append(None))
     enlist(vow.Client(f"127.0.0.1:{free_port()}"), "idle", engine)
     assert connections == []

@@ -58,7 +58,7 @@ pytestmark = pytest.mark.skipif(bool(os.environ.get("VOW_QUICK")), reason="night
 def url(request, bank, node, tmp_path):
     (tmp_path / "service.py").write_text(SERVICE)
     port = free_port()
-    settings = {"RESOURCE": bank.west.name, "DATABASE": bank.server.url("postgres")}
+    settings = {"RESOURCE": bank.west.name, "DATABASE": bank.url}
     environment = {**os.environ, **settings, "VOW_ENDPOINTS": node.address("http.listen")}
     command = [sys.executable, "-m", *SERVERS[request.param].format(port).split()]
     url = f"http://127.0.0.1:{port}/"

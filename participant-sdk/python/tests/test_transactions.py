@@ -11,6 +11,7 @@ import psycopg
 import pytest
 from conftest import fork
 from processes import free_port, wait_until
+from servers import SERVICE
 
 import vow
 from vow._http import _read_reply
@@ -64,7 +65,7 @@ def test_unreachable_cluster_fails_after_one_timeout():
 
 @pytest.mark.parametrize(("timeout", "at_least", "below"), [(0, 0, 5), (6, 6, 60)])
 def test_commit_waits_for_a_stopped_service_until_the_completion_timeout(node, postgres, timeout, at_least, below):
-    name, url = f"stopped{timeout}", postgres.url("postgres")
+    name, url = f"stopped{timeout}", postgres.url("postgres", SERVICE)
 
     def work(headers):
         with vow.Client(node.address("http.listen")) as service:
