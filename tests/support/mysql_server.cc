@@ -73,7 +73,19 @@ MysqlServer::MysqlServer(Options options) : options_(std::move(options)) {
   port_ = free_port();
   install();
   start();
-  if (!is_mysql()) return;
+  create_users();
+}
+
+void MysqlServer::create_users() const {
+  const std::string service = service_user;
+  query({}, "CREATE USER " + service);
+  if (!is_mysql()) {
+    query({}, "GRANT PROCESS ON *.* TO " + service);
+    return;
+  }
+  query({}, "GRANT XA_RECOVER_ADMIN ON *.* TO " + service);
+  query({}, "GRANT SELECT ON performance_schema.* TO " + service);
+
   // Allow root over loopback, as MariaDB does.
   query({}, "CREATE USER root@'127.0.0.1'");
   query({}, "GRANT ALL ON *.* TO root@'127.0.0.1' WITH GRANT OPTION");
@@ -202,6 +214,7 @@ std::string MysqlServer::query(const std::string& database, const std::string& s
 std::string MysqlServer::new_database() {
   std::string name = "test_" + std::to_string(++databases_);
   query({}, "CREATE DATABASE " + name);
+  query({}, "GRANT CREATE, SELECT, INSERT, UPDATE, DELETE ON " + name + ".* TO " + service_user);
   return name;
 }
 

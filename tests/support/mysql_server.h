@@ -12,6 +12,7 @@
 #include <pwd.h>
 #include <sys/types.h>
 
+#include "tests/support/service_user.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::testing {
@@ -59,7 +60,7 @@ class MysqlServer {
   // Runs `sql` on a new connection. Returns a value of the first row, or an empty string if that is null or
   // missing. Throws on an error.
   std::string query(const std::string& database, const std::string& sql, int column = 0) const;
-  // Creates a database with a unique name.
+  // Creates a database with a unique name, which `service_user` may use.
   [[nodiscard]] std::string new_database();
 
  private:
@@ -67,6 +68,7 @@ class MysqlServer {
   // Returns the user that the server runs as, or null for the current user.
   [[nodiscard]] const passwd* user() const;
   void install();
+  void create_users() const;
   void wait_until_ready();
   void wait_for_exit();
   [[nodiscard]] std::string data() const { return directory_.path() + "/data"; }

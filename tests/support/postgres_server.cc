@@ -243,8 +243,8 @@ std::string PostgresServer::dsn(const std::string& database) const {
   return "host=127.0.0.1 port=" + std::to_string(port_) + " user=" + user + " dbname=" + database;
 }
 
-std::string PostgresServer::url(const std::string& database) const {
-  return std::string("postgresql://") + user + "@127.0.0.1:" + std::to_string(port_) + "/" + database;
+std::string PostgresServer::url(const std::string& database, const std::string& login) const {
+  return "postgresql://" + login + "@127.0.0.1:" + std::to_string(port_) + "/" + database;
 }
 
 std::string PostgresServer::socket_dsn(const std::string& database) const {
@@ -261,6 +261,22 @@ std::string PostgresServer::new_database() {
   return name;
 }
 
+std::string PostgresServer::new_service_database() {
+  const std::string service = service_user;
+  if (!has_service_user_) query_postgres(dsn(), "create user " + service);
+  has_service_user_ = true;
+
+  std::string name = new_database();
+  pqxx::connection connection(dsn(name));
+  for (const char* const grant :
+       {"grant create on schema public to ",
+        "alter default privileges grant select, insert, update, delete on tables to ",
+        "alter default privileges grant usage on sequences to "}) {
+    pqxx::nontransaction(connection).exec(grant + service);
+  }
+  return name;
+}
+
 std::string PostgresServer::log() const { return read_file(log_path()); }
 
 std::string query_postgres(const std::string& dsn, const std::string& sql) {
@@ -269,12 +285,13 @@ std::string query_postgres(const std::string& dsn, const std::string& sql) {
   return result.empty() || result[0][0].is_null() ? "" : result[0][0].as<std::string>();
 }
 
-PgBouncer::PgBouncer(const PostgresServer& server, unsigned pool_size) : port_(free_port()) {
+PgBouncer::PgBouncer(const PostgresServer& server, unsigned pool_size, const char* login)
+    : port_(free_port()) {
   constexpr const char* binary = "/usr/sbin/pgbouncer";
   VOW_CHECK(std::filesystem::exists(binary), "{} not found: install the Debian package `pgbouncer`", binary);
   const std::string config = server.directory_.path() + "/pgbouncer-" + std::to_string(port_) + ".ini";
   // Round robin moves clients between backends. The timeouts are short because tests kill the server.
-  std::ofstream(config) << "[databases]\n* = host=127.0.0.1 port=" << server.port_ << " user=" << server.user
+  std::ofstream(config) << "[databases]\n* = host=127.0.0.1 port=" << server.port_ << " user=" << login
                         << "\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = " << port_
                         << "\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n"
                            "default_pool_size = "

@@ -11,6 +11,7 @@
 
 #include <sys/types.h>
 
+#include "tests/support/service_user.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::testing {
@@ -56,12 +57,18 @@ class PostgresServer {
   [[nodiscard]] std::string socket() const {
     return directory_.path() + "/.s.PGSQL." + std::to_string(port_);
   }
-  [[nodiscard]] std::string url(const std::string& database) const;
+  [[nodiscard]] std::string url(const std::string& database, const std::string& login = user) const;
   // Creates an empty database with a unique name.
   [[nodiscard]] std::string new_database();
+  // Creates a database in which `service_user` may create tables, and use those of the superuser.
+  [[nodiscard]] std::string new_service_database();
+  // Returns `superuser_dsn` with `service_user` as its user.
+  [[nodiscard]] static std::string as_service(const std::string& superuser_dsn) {
+    return superuser_dsn + " user=" + service_user;
+  }
   [[nodiscard]] std::string log() const;
 
-  static constexpr const char* user = "vow";
+  static constexpr const char* user = "vow";  // the superuser
 
  private:
   friend class PgBouncer;
@@ -80,6 +87,7 @@ class PostgresServer {
   std::uint16_t port_ = 0;
   ::pid_t postmaster_ = -1;
   std::uint32_t databases_ = 0;
+  bool has_service_user_ = false;
 };
 
 // Runs `sql` on a new connection. Returns the first value of the result, or an empty string if that is null or
@@ -89,8 +97,8 @@ std::string query_postgres(const std::string& dsn, const std::string& sql);
 // A PgBouncer in transaction mode. It must be destroyed before its server.
 class PgBouncer {
  public:
-  // Each database has a pool of `pool_size` server connections.
-  PgBouncer(const PostgresServer& server, unsigned pool_size);
+  // Each database has a pool of `pool_size` server connections, which log in as `login`.
+  PgBouncer(const PostgresServer& server, unsigned pool_size, const char* login = PostgresServer::user);
   ~PgBouncer();
   PgBouncer(const PgBouncer&) = delete;
   PgBouncer& operator=(const PgBouncer&) = delete;
