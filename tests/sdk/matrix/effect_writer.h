@@ -7,6 +7,8 @@
 #include <stdexcept>
 #include <string>
 
+#include "tests/support/service_user.h"
+
 #include "vow/client.h"
 #include "vow/mysql.h"
 #include "vow/postgres.h"
@@ -97,7 +99,7 @@ inline std::unique_ptr<EffectWriter> open_writer(client& owner, const WriterOpti
   if (config.database == "mysql") {
     mysql::parameters params;
     params.socket = config.address;
-    params.user = "root";
+    params.user = testing::service_user;
     params.database = config.schema;
     return make(std::make_unique<mysql::resource>(owner, config.resource, mysql::connect_to(params)),
                 [](MYSQL* db, const std::string& sql) { mysql::run(db, sql); });

@@ -16,7 +16,7 @@ constexpr std::array sides{Side::initiator, Side::participant};
 class PostgresEnv final : public MatrixEnv {
  public:
   explicit PostgresEnv(bool has_pooler) : MatrixEnv("postgres") {
-    if (has_pooler) pooler_.emplace(server_, 8);
+    if (has_pooler) pooler_.emplace(server_, 8, testing::service_user);
     for (const Side side : sides) testing::query_postgres(direct_address(side), create_table_sql);
   }
   void kill_database() override {
@@ -48,7 +48,8 @@ class PostgresEnv final : public MatrixEnv {
     return query_int(side, "select count(*) from pg_class where relname = 'vow_branch'") > 0;
   }
   std::string address(Side side) const override {
-    return pooler_ ? pooler_->dsn(direct_address(side)) : direct_address(side);
+    const std::string direct = testing::PostgresServer::as_service(direct_address(side));
+    return pooler_ ? pooler_->dsn(direct) : direct;
   }
 
  private:
@@ -58,8 +59,8 @@ class PostgresEnv final : public MatrixEnv {
 
   testing::PostgresServer server_{{.fsync = false}};
   std::optional<testing::PgBouncer> pooler_;
-  const std::string initiator_db_ = server_.dsn(server_.new_database());
-  const std::string participant_db_ = server_.dsn(server_.new_database());
+  const std::string initiator_db_ = server_.dsn(server_.new_service_database());
+  const std::string participant_db_ = server_.dsn(server_.new_service_database());
   mutable std::mutex mutex_;
   mutable std::map<Side, pqxx::connection> connections_;  // cached, because each connection forks a backend
 };

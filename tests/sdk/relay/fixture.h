@@ -109,7 +109,10 @@ using SqlSession = std::function<std::string(const std::string& statement)>;
 class RelayFixture : public ::testing::TestWithParam<Product> {
  protected:
   RelayFixture() {
-    if (GetParam() == Product::postgres) location_ = postgres_server().dsn(postgres_server().new_database());
+    if (GetParam() == Product::postgres) {
+      const std::string dsn = postgres_server().dsn(postgres_server().new_service_database());
+      location_ = testing::PostgresServer::as_service(dsn);
+    }
     if (GetParam() == Product::mariadb) location_ = mysql_server().new_database();
     orders_ = std::make_unique<resource>(client_, "orders", open_database(location_));
     query_ = session();
@@ -126,12 +129,13 @@ class RelayFixture : public ::testing::TestWithParam<Product> {
     return chosen;
   }
 
-  [[nodiscard]] static sql::connect_function connect_to(const std::string& location) {
+  [[nodiscard]] static sql::connect_function connect_to(const std::string& location,
+                                                        const char* mysql_user = testing::service_user) {
     if (GetParam() == Product::postgres) {
       return postgres::adapt([location] { return std::make_unique<pqxx::connection>(location); });
     }
     return mysql::adapt(mysql::connect_to(
-        {.socket = mysql_server().socket(), .user = "root", .password = {}, .database = location}));
+        {.socket = mysql_server().socket(), .user = mysql_user, .password = {}, .database = location}));
   }
   [[nodiscard]] static std::unique_ptr<database> open_database(const std::string& location) {
     if (GetParam() == Product::sqlite) return sqlite::open(sqlite::linked, location, {});
@@ -142,7 +146,11 @@ class RelayFixture : public ::testing::TestWithParam<Product> {
   [[nodiscard]] SqlSession session() const {
     if (GetParam() == Product::sqlite) return sqlite_session();
 
-    const std::shared_ptr<sql::connection> conn = connect_to(location_)();
+    // The tests' own statements run as the superuser.
+    const bool is_postgres = GetParam() == Product::postgres;
+    const std::string location =
+        is_postgres ? location_ + " user=" + testing::PostgresServer::user : location_;
+    const std::shared_ptr<sql::connection> conn = connect_to(location, "root")();
     return [conn](const std::string& statement) {
       const sql::query_result result = conn->run(statement);
       return result.rows.empty() ? std::string() : sql::text(result.rows.back().back());

@@ -255,7 +255,7 @@ TEST_P(RelayOnPostgres, SendsNothingThatTheStandbyLacks) {
 }
 
 TEST_P(RelayOnPostgres, WorksThroughPgBouncer) {
-  const testing::PgBouncer pooler(postgres_server(), 2);
+  const testing::PgBouncer pooler(postgres_server(), 2, testing::service_user);
   start_without_resource(pooler.dsn(location_));
   query_(insert("a", "a1"));
   query_(insert("a", "unrouted", "invoices"));

@@ -13,13 +13,13 @@ class ShopFixture : public ClusterFixture {
  protected:
   ShopFixture(testing::PostgresServer& orders, testing::MysqlServer& money) : orders_(orders), money_(money) {
     places_.coordinators = cluster_.addresses()[0];
-    places_.orders = orders_.dsn(orders_.new_database());
+    places_.orders = testing::PostgresServer::as_service(orders_dsn_);
     places_.money_socket = money_.socket();
     places_.money_database = money_.new_database();
     places_.stock = directory_.path() + "/stock.db";
   }
 
-  std::string query_orders(const std::string& sql) { return testing::query_postgres(places_.orders, sql); }
+  std::string query_orders(const std::string& sql) { return testing::query_postgres(orders_dsn_, sql); }
   std::string query_money(const std::string& sql, int column = 0) {
     return money_.query(places_.money_database, sql, column);
   }
@@ -27,6 +27,7 @@ class ShopFixture : public ClusterFixture {
 
   testing::PostgresServer& orders_;
   testing::MysqlServer& money_;
+  const std::string orders_dsn_ = orders_.dsn(orders_.new_service_database());  // of the superuser
   ShopAddresses places_;
 };
 

@@ -5,6 +5,8 @@
 #include <stdexcept>
 #include <string>
 
+#include "tests/support/service_user.h"
+
 #include "vow/client.h"
 #include "vow/mysql.h"
 #include "vow/postgres.h"
@@ -36,7 +38,7 @@ inline client_options client_options_for(const ShopAddresses& places) {
 inline mysql::parameters money_parameters(const ShopAddresses& places) {
   mysql::parameters params;
   params.socket = places.money_socket;
-  params.user = "root";
+  params.user = testing::service_user;
   params.database = places.money_database;
   return params;
 }

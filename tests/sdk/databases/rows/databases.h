@@ -59,7 +59,7 @@ struct InPostgres {
     return postgres::open(postgres::adapt(connect()), non_durable);
   }
   [[nodiscard]] postgres::connect_function connect(const std::string& setup = {}) const {
-    return [dsn = dsn_, setup] {
+    return [dsn = testing::PostgresServer::as_service(dsn_), setup] {
       auto created = std::make_unique<pqxx::connection>(dsn);
       if (!setup.empty()) pqxx::nontransaction(*created).exec(setup);
       return created;
@@ -74,7 +74,7 @@ struct InPostgres {
   }
   static inline const postgres::options non_durable{.lock_timeout = long_lock_timeout,
                                                     .allow_non_durable = true};
-  const std::string dsn_ = server().dsn(server().new_database());
+  const std::string dsn_ = server().dsn(server().new_service_database());
 };
 
 struct InMariadb {
@@ -91,7 +91,7 @@ struct InMariadb {
     return found.empty() ? std::string() : found[0].at(0);
   }
   std::string outside(const std::string& sql) const {
-    const mysql::connection other(connect()());
+    const mysql::connection other(connect("root")());
     query(other.get(), "set innodb_lock_wait_timeout = 0");
     return query(other.get(), sql);
   }
@@ -101,9 +101,9 @@ struct InMariadb {
   }
   [[nodiscard]] std::unique_ptr<database> open() const { return mysql::open(mysql::adapt(connect()), {}); }
   static void crash() { server().restart(); }
-  [[nodiscard]] mysql::connect_function connect() const {
+  [[nodiscard]] mysql::connect_function connect(const char* user = testing::service_user) const {
     return mysql::connect_to(
-        {.socket = server().socket(), .user = "root", .password = {}, .database = schema_});
+        {.socket = server().socket(), .user = user, .password = {}, .database = schema_});
   }
 
  private:

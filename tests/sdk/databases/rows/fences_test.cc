@@ -83,7 +83,7 @@ TYPED_TEST(FencesTest, BlockLaterHoldersWhilePrepared) {
 using FencesInPostgres = FencesTest<InPostgres>;
 
 TEST_F(FencesInPostgres, PreserveTransactionRole) {
-  in_.outside("create role clerk; create role tenant in role clerk");
+  in_.outside("create role clerk role service; create role tenant in role clerk role service");
   const auto as_clerk = in_.serve(client_, "as clerk", "set role clerk");
   client_.run("work", [&](tx& txn) {
     InPostgres::query(as_clerk->enlist(txn), "set local role tenant");

@@ -90,6 +90,7 @@ TEST_F(ParametersOnMariadb, ProcedureMayFailAfterItsFirstResult) {
   in_.outside(
       "create procedure twice(fails bool) begin select 1; select 2; "
       "if fails then signal sqlstate '45000' set message_text = 'too late'; end if; end");
+  in_.outside("grant execute on procedure twice to service");
   EXPECT_EQ(execute("call twice(?)", false).rows, (std::vector<Cells>{{"1"}}));
   expect_error("too late", "call twice(?)", true);
 }

@@ -30,7 +30,8 @@ class DbInspector {
 class PostgresInspector final : public DbInspector {
  public:
   PostgresInspector() {
-    location_ = {"postgres", server().dsn(server().new_database()), ""};
+    const std::string dsn = server().dsn(server().new_service_database());
+    location_ = {"postgres", testing::PostgresServer::as_service(dsn), ""};
     create_tables();
   }
   std::string query(const std::string& sql) override {

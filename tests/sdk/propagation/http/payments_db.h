@@ -5,6 +5,8 @@
 #include <stdexcept>
 #include <string>
 
+#include "tests/support/service_user.h"
+
 #include "vow/client.h"
 #include "vow/mysql.h"
 #include "vow/postgres.h"
@@ -57,7 +59,7 @@ class MariadbPaymentsDb final : public PaymentsDb {
   static mysql::parameters parameters(const DbLocation& location) {
     mysql::parameters result;
     result.socket = location.address;
-    result.user = "root";
+    result.user = testing::service_user;
     result.database = location.database;
     return result;
   }
