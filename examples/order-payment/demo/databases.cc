@@ -122,7 +122,7 @@ class LocalDatabases final : public Databases {
                                     .extra_settings = {{"max_connections", "200"}},
                                     .data = testing::TemporaryDirectory::Location::temporary_files});
     }
-    return postgres_->url(postgres_->new_database());
+    return postgres_->url(postgres_->new_service_database(), testing::service_user);
   }
   std::string create_mysql() {
     if (!mysql_) {
@@ -131,7 +131,8 @@ class LocalDatabases final : public Databases {
                                         .data = testing::TemporaryDirectory::Location::temporary_files,
                                         .mysqld = mysqld_});
     }
-    return fmt::format("mysql://root@127.0.0.1:{}/{}", mysql_->port(), mysql_->new_database());
+    return fmt::format("mysql://{}@127.0.0.1:{}/{}", testing::service_user, mysql_->port(),
+                       mysql_->new_database());
   }
 
   std::string mysqld_ = testing::MysqlServer::mysqld_from_env();  // empty for MariaDB
