@@ -18,6 +18,9 @@ CPP_CONSEQUENCES = {
     ("unknown", True): "sdk::retryable_unknown_outcome",
     ("committed", False): "sdk::committed_outcome",
 }
+# The code of each verdict that is a failure, for a response without a reason.
+VERDICT_CODES = {"rolled_back": "VOW-2101", "forgotten": "VOW-2004", "wrong_cluster": "VOW-2010", "denied": "VOW-2013",
+                 "overloaded": "VOW-3003", "invalid": "VOW-3004"}
 SPELLINGS = {"postgres": "Pg", "mysql": "MySQL", "sqlite": "SQLite", "xa": "XA", "wal": "WAL"}
 
 
@@ -96,6 +99,27 @@ def cpp_explanations(catalog):
     body += ["};", "", "std::span<const RetiredCode> retired_codes() { return all_retired_codes; }"]
 
     return cpp_file("vow::cli", [quote("cli/errors/catalog.h")], body, is_header=False)
+
+
+def cpp_verdict_case(label, entry, retryable):
+    yield f"    case {label}:"
+    yield f"      return {{{quote(entry.code)}, {str(retryable).lower()},"
+    yield f"              {quote(entry.remedy)}}};"
+
+
+def cpp_verdict_errors(catalog):
+    # The first switch has no default, so that a reason without an entry does not compile.
+    body = ["VerdictError verdict_error(Verdict verdict, Reason reason) {", "  switch (reason) {"]
+    for reason in catalog.reasons():
+        body += cpp_verdict_case(f"Reason::{reason.name}", reason, reason.retryable)
+    body += ["    case Reason::none:", "      break;", "  }", "", "  switch (verdict) {"]
+
+    entries = {entry.code: entry for entry in catalog.entries}
+    for verdict, code in VERDICT_CODES.items():
+        body += cpp_verdict_case(f"Verdict::{verdict}", entries[code], verdict == "overloaded")
+    body += ["    default:", "      return {};", "  }", "}"]
+
+    return cpp_file("vow::txn", [quote("common/types/verdict.h")], body, is_header=False)
 
 
 def go_format(text):
@@ -208,6 +232,7 @@ def render(catalog):
     """Returns the contents of every generated file, by its path from the repository root."""
     files = {
         "cli/errors/explanations.cc": cpp_explanations(catalog),
+        "common/types/verdict_errors.cc": cpp_verdict_errors(catalog),
         "docs/reference/errors.md": markdown(catalog),
         "participant-sdk/cpp/support/error_catalog.h": cpp_core(catalog),
         "participant-sdk/cpp/databases/mysql/server_errors.cc": cpp_mysql_errors(catalog),

@@ -83,6 +83,24 @@ struct Response {
   bool operator==(const Response&) const = default;
 };
 
+// The error catalog's entry for a response.
+struct VerdictError {
+  std::string_view code{};
+  bool retryable = false;  // a new transaction may succeed, once this one is known to be rolled back
+  std::string_view remedy{};
+};
+
+// Returns whether the transaction is rolled back or forgotten, or the request was rejected.
+[[nodiscard]] constexpr bool is_failure(Verdict verdict) {
+  return verdict == Verdict::rolled_back || verdict == Verdict::forgotten ||
+         verdict == Verdict::wrong_cluster || verdict == Verdict::overloaded || verdict == Verdict::invalid ||
+         verdict == Verdict::denied;
+}
+
+// Returns the entry of the reason, or else that of the verdict, which is empty unless the verdict is a failure.
+// Defined in the generated verdict_errors.cc.
+[[nodiscard]] VerdictError verdict_error(Verdict verdict, Reason reason);
+
 // Returns the setting that controls the limit behind `reason`, or an empty string.
 [[nodiscard]] std::string_view limit_setting(Reason reason);
 

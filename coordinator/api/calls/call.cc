@@ -5,11 +5,28 @@
 
 #include <fmt/format.h>
 
+#include "common/types/verdict.h"
+
 namespace vow::api {
 
 using Code = services::Error::Code;
 
 using Share = services::CallBudget::Share;
+
+namespace {
+
+// Adds the catalog's entry to a failure, so that a client needs no table of reasons.
+void add_catalog_entry(wire::TransactionResponse& response) {
+  const auto verdict = static_cast<txn::Verdict>(response.verdict);
+  if (!txn::is_failure(verdict)) return;
+
+  const txn::VerdictError entry = txn::verdict_error(verdict, static_cast<txn::Reason>(response.reason));
+  response.__set_code(std::string(entry.code));
+  response.__set_retryable(entry.retryable);
+  response.__set_remedy(std::string(entry.remedy));
+}
+
+}  // namespace
 
 Call::~Call() {
   // The entry remains if the action was rejected for overload, or the node stopped while executing it.
@@ -189,10 +206,7 @@ wire::TransactionResponse Call::verdict(std::size_t index, const txn::Response& 
     response.unfinished = static_cast<std::int32_t>(result.unfinished);
     if (const auto overload = overloads_.find(index); overload != overloads_.end())
       response.__set_message(overload->second);
-    return response;
-  }
-
-  if (failure->code == wire::ErrorCode::overloaded) {
+  } else if (failure->code == wire::ErrorCode::overloaded) {
     response.verdict = wire::Verdict::overloaded;
     response.__set_message(failure->message);
   } else if (failure->code == wire::ErrorCode::not_leader) {
@@ -206,6 +220,8 @@ wire::TransactionResponse Call::verdict(std::size_t index, const txn::Response& 
     response.verdict = wire::Verdict::denied;
     response.__set_message(failure->message);
   }
+
+  add_catalog_entry(response);
   return response;
 }
 

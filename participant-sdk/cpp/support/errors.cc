@@ -33,27 +33,6 @@ namespace {
 
 using txn::Reason;
 
-// Returns whether a new transaction may succeed after a rollback for this reason.
-bool is_retryable_reason(Reason reason) {
-  switch (reason) {
-    case Reason::deadline_exceeded:
-    case Reason::vote_missing:
-    case Reason::vote_mismatch:
-    case Reason::outcome_queried:
-    case Reason::leader_changed:
-    case Reason::enlistment_mismatch:
-    case Reason::vote_refused:
-    case Reason::too_many_tombstones:
-    case Reason::begin_time_in_future:
-    case Reason::unknown_session:
-    case Reason::session_retired:
-    case Reason::resource_unserved:
-      return true;
-    default:
-      return false;
-  }
-}
-
 std::string error_code(const wire::TransactionResponse& response) {
   if (response.reason != 0) return fmt::format("VOW-{}", 2100 + response.reason);
   if (response.verdict == wire::Verdict::overloaded) return "VOW-3003";
@@ -76,11 +55,13 @@ error::details verdict_details(const wire::TransactionResponse& response, const 
   if (response.__isset.message) cause += " (" + response.message + ")";
 
   if (is_known) {
+    // Consult both: an older coordinator omits the flag, and a newer one may have reasons that the table lacks.
+    const bool is_retryable = response.retryable || txn::verdict_error(verdict, reason).retryable;
     return {.code = code,
             .message = fmt::format("'{}' was not committed: {}", name, cause),
             .remedy = fmt::format("see `vow explain {}`", code),
             .xid = xid,
-            .retryable = verdict == txn::Verdict::overloaded || is_retryable_reason(reason),
+            .retryable = is_retryable,
             .outcome = result};
   }
   return {.code = code,

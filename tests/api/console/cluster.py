@@ -160,7 +160,8 @@ class Cluster(servers.Cluster):
 
     def request(self, path, body=None, method=None):
         response = self.leader().request(path, body, method=method)
-        assert "code" not in response and response.get("verdict") != "invalid", response
+        is_error = "code" in response and "verdict" not in response
+        assert not is_error and response.get("verdict") != "invalid", response
         return response
 
     def begin(self, resource=None):

@@ -7,6 +7,7 @@ namespace vow::http {
 namespace {
 
 using ::testing::HasSubstr;
+using ::testing::StartsWith;
 using txn::Reason;
 using txn::Verdict;
 
@@ -40,7 +41,9 @@ TEST(Transactions, VotePassesAllFields) {
       transaction("/votes"),
       R"({"branch":"a-1","nonce":1099511627775,"resource":"db","vote_kind":"read_only","session":7,"enlistment":"18446744073709551615"})");
   EXPECT_EQ(reply.status, 200);
-  EXPECT_EQ(reply.body, "{\"verdict\":\"rolled_back\",\"reason\":\"deadline_exceeded\",\"unfinished\":2}\n");
+  EXPECT_THAT(reply.body,
+              StartsWith(R"({"verdict":"rolled_back","reason":"deadline_exceeded","unfinished":2,)"
+                         R"("code":"VOW-2102","retryable":true,"remedy":"Find the slow branch)"));
   ASSERT_TRUE(received);
   EXPECT_EQ(received->xid, FakeCoordinator::some_xid());
   EXPECT_EQ(received->preparation, (txn::Preparation{branch("a-1"), txn::Nonce(txn::max_nonce)}));
@@ -148,6 +151,53 @@ TEST(Transactions, VerdictsAndReasonsAreEncodedByName) {
       if (answer.verdict != Verdict::overloaded) continue;
       ASSERT_EQ(reply.member("message"), "the script rejects the request");
     }
+  }
+}
+
+// Returns the response to a query that the coordinator answers with `response`.
+Reply reply_with(TestServer& server, const txn::Response& response) {
+  server.run_on_loop([&](FakeCoordinator& coordinator) {
+    coordinator.on_outcome = [response](const auto&, const auto&, auto) { return response; };
+  });
+  return server.get(transaction("/outcome"));
+}
+
+TEST(Transactions, FailureHasTheEntryOfItsReasonOrElseOfItsVerdict) {
+  struct Failed {
+    txn::Response response;
+    std::string code;
+    std::string retryable;
+    std::string remedy;
+  };
+  const std::vector<Failed> failures = {
+      {{Verdict::rolled_back, Reason::resource_unserved}, "VOW-2129", "true", "Start `vow agent`"},
+      {{Verdict::rolled_back, Reason::vote_not_listed}, "VOW-2105", "false", "Retry the transaction"},
+      {{Verdict::forgotten, Reason::history_lost}, "VOW-2117", "false", "Do not finish the branches"},
+      {{Verdict::invalid, Reason::timeout_too_long}, "VOW-2121", "false", "Use a shorter timeout"},
+      {{Verdict::overloaded, Reason::backlog_full}, "VOW-2134", "true", "Start more instances"},
+      {{Verdict::rolled_back}, "VOW-2101", "false", "vow tx show"},
+      {{Verdict::forgotten}, "VOW-2004", "false", "Find the outcome"},
+      {{Verdict::wrong_cluster}, "VOW-2010", "false", "Query the cluster"},
+      {{Verdict::denied}, "VOW-2013", "false", "Fix the credentials"},
+      {{Verdict::overloaded}, "VOW-3003", "true", "Retry later"},
+      {{Verdict::invalid}, "VOW-3004", "false", "Correct the request"}};
+
+  TestServer server;
+  for (const Failed& failure : failures) {
+    const Reply reply = reply_with(server, failure.response);
+    EXPECT_EQ(reply.member("code"), failure.code) << reply.body;
+    EXPECT_EQ(reply.member("retryable"), failure.retryable) << reply.body;
+    EXPECT_THAT(reply.member("remedy"), HasSubstr(failure.remedy));
+  }
+}
+
+TEST(Transactions, OtherVerdictsHaveNoEntryEvenWithAReason) {
+  TestServer server;
+  for (const Verdict verdict : {Verdict::committed, Verdict::nothing_to_commit, Verdict::accepted,
+                                Verdict::pending, Verdict::open, Verdict::unknown}) {
+    EXPECT_THAT(reply_with(server, {verdict, Reason::forced}).body,
+                ::testing::EndsWith(R"("reason":"forced","unfinished":0})"
+                                    "\n"));
   }
 }
 

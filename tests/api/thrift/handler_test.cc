@@ -43,6 +43,9 @@ TEST(Handler, PassesVote) {
   EXPECT_EQ(response->reason, static_cast<int>(Reason::deadline_exceeded));
   EXPECT_EQ(response->unfinished, 3);
   EXPECT_FALSE(response->__isset.message);
+  EXPECT_EQ(response->code, "VOW-2102");
+  EXPECT_TRUE(response->retryable);
+  EXPECT_THAT(response->remedy, HasSubstr("longer timeout"));
   EXPECT_EQ(received.xid, sample_xid());
   EXPECT_EQ(received.preparation, (txn::Preparation{*txn::BranchName::parse("pay-1"), txn::Nonce(99)}));
   EXPECT_EQ(received.resource, "payments-db");
@@ -277,6 +280,7 @@ TEST(Handler, RejectsInvalidRequestBeforeExecuting) {
     change(vote);
     const auto response = served.client->vote(vote, 5s);
     EXPECT_EQ(response->verdict, wire::Verdict::invalid);
+    EXPECT_EQ(response->code, "VOW-3004");
     return response->message;
   };
   EXPECT_THAT(error_for([](wire::Vote& v) { v.xid = "x\n"; }),

@@ -230,6 +230,16 @@ TEST(Vectors, Verdicts) {
   EXPECT_EQ(reasons.size(), wire::_Reason_VALUES_TO_NAMES.size()) << "a reason has no vector";
 }
 
+TEST(Vectors, CoordinatorMarksAnUnknownReasonAsRetryable) {
+  wire::TransactionResponse response;
+  response.verdict = wire::Verdict::rolled_back;
+  response.reason = static_cast<wire::Reason::type>(63);
+  EXPECT_FALSE(sdk::rollback_error(response, "x", "pay").retryable());
+
+  response.__set_retryable(true);
+  EXPECT_TRUE(sdk::rollback_error(response, "x", "pay").retryable());
+}
+
 // Reports the settings of a vector, some of which no installed server can have.
 class ServerWithSettings final : public sql::connection {
  public:

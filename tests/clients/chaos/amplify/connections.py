@@ -28,7 +28,7 @@ def load_interface(directory):
 
 
 def outcome_of(response):
-    return response.get("code") or response.get("verdict") or "ok"
+    return response.get("verdict") or response.get("code") or "ok"
 
 
 def thrift_frame(message):
