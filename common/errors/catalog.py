@@ -7,6 +7,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 SDKS = ("cpp", "python", "go")
+# No table is generated for the errors that only stateless participants raise.
+STATELESS = "stateless"
 DATABASES = ("postgres", "mysql", "sqlite")
 OUTCOMES = ("rolled_back", "unknown", "committed")
 CLASSES = ("error", "rolled_back", "conflict", "service_error", "outcome_unknown", "unavailable", "misuse",
@@ -176,7 +178,8 @@ def read_error(table, code, terms, earlier_errors):
     error_id = table.take("id")
     table.require(ERROR_ID.fullmatch(error_id), f"'{error_id}' must look like lock_held or postgres.begin_failed")
     sdks = table.take("sdks", list, list(SDKS))
-    table.require(sdks and all(sdk in SDKS for sdk in sdks), f"'sdks' must list some of {', '.join(SDKS)}")
+    known = (*SDKS, STATELESS)
+    table.require(sdks and all(sdk in known for sdk in sdks), f"'sdks' must list some of {', '.join(known)}")
 
     if like := table.take("like", str, ""):
         original = next((error for error in earlier_errors if error.id == like), None)
