@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include <Poco/JSON/Array.h>
 #include <fmt/chrono.h>
@@ -73,7 +74,7 @@ Exit show_recovery(const Context& context, const DatabaseFlags&) {
 
 struct StepRow {
   std::string xid;
-  std::size_t step = 0;
+  std::optional<std::size_t> step;  // unknown for an HTTP step
   bool committed = false;
   std::string database;
 };
@@ -99,9 +100,14 @@ StepRows read_step_rows(const Context& context, const Databases& databases, std:
       const auto xid = txn::parse_xid(row.id.xid);
       const auto branch = txn::BranchName::parse(row.id.branch);
       if (!xid || !branch) continue;
+
+      // The row of an HTTP step has a hash in place of the two indexes, so it counts for the first saga of its
+      // transaction (docs/internals/stateless-protocol.md).
       const auto step = sagas::parse_step_name(*branch);
+      std::optional<std::size_t> index;
+      if (!row.id.branch.starts_with("-_")) index = step.step;
       rows.by_saga[to_string(sagas::SagaId{*xid, step.saga_index})].push_back(
-          {row.id.xid, step.step, row.committed, database->redacted_url()});
+          {row.id.xid, index, row.committed, database->redacted_url()});
     }
   }
   return rows;
@@ -184,6 +190,12 @@ std::string identify_saga(const wire::SagaInfo& saga) {
   return text;
 }
 
+std::string label_of_step(const wire::SagaInfo* saga, const StepRow& row) {
+  if (!row.step) return "an HTTP step";
+  const bool has_name = saga != nullptr && *row.step < saga->steps.size();
+  return has_name ? saga->steps[*row.step].name : fmt::format("step {}", *row.step);
+}
+
 // The text and JSON of `vow recover list`.
 struct RecoveryListing {
   std::string text;
@@ -193,8 +205,7 @@ struct RecoveryListing {
   Poco::JSON::Array add_steps(const wire::SagaInfo* info, const std::vector<StepRow>& rows) {
     Poco::JSON::Array array;
     for (const StepRow& row : rows) {
-      const bool has_name = info != nullptr && row.step < info->steps.size();
-      const std::string label = has_name ? info->steps[row.step].name : fmt::format("step {}", row.step);
+      const std::string label = label_of_step(info, row);
       const std::string state = row.committed ? "committed" : "cancelled";
       text += fmt::format("  {}  {}  in {}\n", state, sanitize(label), sanitize(row.database));
       array.add(json_object({{"name", label}, {"state", state}, {"database", row.database}}));
