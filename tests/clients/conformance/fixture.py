@@ -10,6 +10,7 @@ import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
+from agent import Agent
 from conformance.branches import finish_manually
 from conformance.program import Database, Program
 from conformance.sdks import ADAPTERS, DATABASES, SDKS
@@ -57,14 +58,22 @@ class Bank:
         self.cluster = cluster or servers().cluster
         self.sandbox = Sandbox(name)
         self.programs, self.transfers = [], []
+        self.agents = {}  # by the name of the resource, for stateless programs
         self.is_checked = False  # true if no transfer has begun since the last successful check
 
     def add(self, sdk, database, environment=(), is_proxied=True):
         """Starts a program on an existing Database, or on a new one of the named server."""
         if isinstance(database, str):
             database = Database(servers().database(database))
+        if sdk.is_stateless and database.name not in self.agents:
+            self.agents[database.name] = self.start_agent(database)
         self.programs.append(Program(self.sandbox, sdk, self.cluster, database, environment, is_proxied))
         return self.programs[-1]
+
+    def start_agent(self, database):
+        agent = Agent(self.sandbox, self.cluster, {database.name: database.url}, name=f"{database.name}-agent")
+        agent.wait_until_serving()
+        return agent
 
     def transfer(self, modes, programs=None, account=0):
         """Returns a new transfer, by default through all programs. `modes` is one mode, or one for each program."""

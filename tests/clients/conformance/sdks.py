@@ -13,6 +13,7 @@ class Sdk:
     command: tuple
     listener: str = "http.listen"  # the port of a node that the SDK uses
     xa_databases: tuple = ("postgres", "mysql")
+    is_stateless: bool = False  # it has only `xa`, and an agent finishes its branches
     quick_databases: tuple = ("postgres", "mysql")  # the quick run repeats a scenario only on these
     is_ambient: bool = True  # the transaction travels in a context, and not in an argument of its own
     control_option: str = ""  # the option that BANK_CONTROL_DATABASE sets
@@ -23,6 +24,8 @@ class Sdk:
         return [database for database in self.xa_databases if database != "sqlite"]
 
     def modes(self, database):
+        if self.is_stateless:
+            return ("xa",)
         return ("xa", "tcc") if database in self.xa_databases else ("tcc",)
 
 
@@ -40,4 +43,10 @@ SDKS = (CPP, PYTHON, GO)
 ADAPTERS = (
     Sdk("Psycopg2Python", (*PYTHON_BANK, "psycopg2", "mysqldb")),
     Sdk("AsyncpgPython", (*PYTHON_BANK, "asyncpg", "aiomysql")),
+)
+
+# These run only the scenarios in stateless/.
+STATELESS_SDKS = (
+    Sdk("StatelessPython", (BUILD / "venv/bin/python", "-B", ROOT / "tests/clients/conformance/stateless/bank.py"),
+        is_stateless=True, is_ambient=False),
 )

@@ -1,0 +1,1 @@
+"""The profile for participants of docs/internals/stateless-protocol.md."""

@@ -1,0 +1,55 @@
+"""The scenarios of the full protocol that need neither a session nor TCC, run with each stateless SDK."""
+from conformance import crashes_test, markers_test, propagation_test, standby_test, transactions_test
+from conformance.fixture import nightly
+from conformance.registered import initiator_test, service_test
+from conformance.stateless.scenarios import StatelessTest, for_each_stateless_sdk
+
+
+def inherit(module, name, quick=(), others=()):
+    """Defines a test class for each stateless SDK, with the listed tests of a class of scenarios."""
+    scenarios = getattr(module, f"{name}Cpp").__base__
+    members = dict.fromkeys(member for member in dir(scenarios) if member.startswith("test_"))
+    members |= {f"test_{test}": getattr(scenarios, f"test_{test}") for test in quick}
+    members |= {f"test_{test}": nightly(getattr(scenarios, f"test_{test}")) for test in others}
+
+    selection = type(name, (StatelessTest, scenarios), members | {"__module__": __name__})
+    for_each_stateless_sdk(selection if quick else nightly(selection))
+
+
+inherit(transactions_test, "Transactions",
+        quick=["commit_in_each_pair_of_modes", "failure_rolls_back_both_services"],
+        others=["single_database", "branch_does_not_vote_after_a_failed_prepare", "database_error_rolls_back",
+                "swallowed_error_yields_true_outcome", "swallowed_failure_to_begin_prevents_the_commit",
+                "work_that_rolls_back_by_itself_is_not_committed", "work_that_commits_by_itself_is_not_committed",
+                "duplicate_request_takes_effect_once", "late_request_has_no_effect", "lost_database_connection_is_retried"])
+
+_POINTS = {"initiator": ["after_update", "before_prepare", "after_prepare", "before_commit", "after_commit"],
+           "service": ["after_update", "before_prepare", "after_prepare", "before_vote", "after_vote", "after_response"]}
+inherit(crashes_test, "Crashes",
+        others=[f"{fault}_{role}_xa_{point}" for role, points in _POINTS.items() for point in points
+                for fault in (["kill", "cut"] if point.startswith("after_") else ["kill"])])
+
+inherit(propagation_test, "Propagation",
+        others=["expected_error_commits_the_other_work", "ignored_failure_prevents_the_commit_with_its_own_error",
+                "ignored_transient_failure_is_retried", "duplicate_of_a_nested_call_fails_as_retryable",
+                "unused_handler_fails", "handler_may_change_nothing_or_only_call_or_opt_out"])
+
+inherit(markers_test, "Markers",
+        others=["marker_shares_the_outcome_of_its_branch", "manual_rollback_is_not_confirmed_as_a_commit",
+                "duplicate_request_to_another_process_commits_once", "work_that_leaves_its_branch_has_no_vote_or_marker",
+                "repeated_commit_below_the_expiry_bound_is_completed"])
+
+inherit(standby_test, "Standby",
+        others=["branch_does_not_vote", "single_database_does_not_report_a_commit", "other_warnings_do_not_fail_a_branch"])
+
+inherit(service_test, "RegisteredService",
+        others=["joins_by_either_header", "copied_context_rolls_the_transaction_back",
+                "duplicate_is_rejected_during_the_first_request_and_after_its_failure", "refusal_outlasts_an_overload",
+                "refusal_outlasts_an_outage", "lost_vote_response_is_repeated", "restarted_service_finishes_its_branch",
+                "late_request_has_no_effect"])
+
+inherit(initiator_test, "RegisteredInitiator",
+        others=["concludes_with_at_most_one_known_branch", "only_proof_of_joining_or_the_mark_completes_a_call",
+                "native_transaction_cannot_include_a_seata_service", "request_is_never_repeated", "saga_is_rejected",
+                "lost_response_of_the_coordinator_is_repeated", "conclusion_by_a_called_service_is_reported",
+                "retry_waits_for_the_rollback", "unfinished_rollback_ends_the_retries", "each_pair_of_modes"])
