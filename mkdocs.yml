@@ -105,6 +105,7 @@ nav:
           - develop/cpp/services.md
           - develop/cpp/event-loops.md
           - develop/cpp/testing.md
+      - Any language: develop/any-language.md
       - Examples:
           - repository/examples/README.md
           - Orders and payments: repository/examples/order-payment/README.md
@@ -187,6 +188,7 @@ nav:
           - internals/participant-sql.md
           - internals/participant-messages.md
           - internals/participant-snapshots.md
+          - internals/stateless-protocol.md
       - Formats:
           - internals/formats/commands.md
           - internals/formats/log.md
