@@ -274,14 +274,30 @@ void Delivery::assign(Slot slot) {
   resources_[record.resource].waiting_list(record.key).push_back(table_, slot);
 }
 
-void Delivery::assign_waiting(StateList& waiting) {
-  for (; !waiting.empty() && has_budget(); consume_budget()) {
-    const Slot slot = waiting.front();
-    Session* session = choose(table_[slot]);
-    if (session == nullptr) return;
-    waiting.erase(table_, slot);
-    assign_to(slot, *session);
+// The older command goes first, so that neither list can starve the other at a service that is always full.
+void Delivery::assign_waiting(Resource& resource) {
+  const auto waiting_since_ms = [this](const StateList& list) {
+    return list.empty() ? Session::never : table_[list.front()].enqueued_ms;
+  };
+
+  for (; has_budget(); consume_budget()) {
+    StateList* older = &resource.waiting_for_any;
+    StateList* newer = &resource.waiting_for_service;
+    if (waiting_since_ms(*newer) < waiting_since_ms(*older)) std::swap(older, newer);
+    if (!assign_first(*older) && !assign_first(*newer)) return;
   }
+}
+
+bool Delivery::assign_first(StateList& waiting) {
+  if (waiting.empty()) return false;
+
+  const Slot slot = waiting.front();
+  Session* const session = choose(table_[slot]);
+  if (session == nullptr) return false;
+
+  waiting.erase(table_, slot);
+  assign_to(slot, *session);
+  return true;
 }
 
 void Delivery::assign_to(Slot slot, Session& session) {
@@ -406,10 +422,7 @@ void Delivery::assign_to_freed() {
   reset_budget();
   while (!freed_.empty() && has_budget()) {
     if (Session* session = sessions_.find(freed_.front())) {
-      for (const InstanceRef& served : session->resources) {
-        assign_waiting(resources_[served.resource].waiting_for_any);
-        assign_waiting(resources_[served.resource].waiting_for_service);
-      }
+      for (const InstanceRef& served : session->resources) assign_waiting(resources_[served.resource]);
       if (!has_budget()) return;  // the session may have capacity left
       session->is_freed = false;
       consume_budget(session->resources.size());

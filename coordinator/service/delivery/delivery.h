@@ -133,7 +133,9 @@ class Delivery : public DeliveryState {
 
   // State transitions of a record (delivery.cc).
   void assign(Slot slot);
-  void assign_waiting(StateList& waiting);
+  void assign_waiting(Resource& resource);
+  // Returns false if the list is empty, or if no session can take its first command.
+  [[nodiscard]] bool assign_first(StateList& waiting);
   [[nodiscard]] Session* choose(const PendingCommand& record);
   [[nodiscard]] std::size_t first_choice(const PendingCommand& record, const Resource& resource);
   void assign_to(Slot slot, Session& session);

@@ -58,7 +58,7 @@ void Delivery::add_instances(Session& session, const OpenSessionRequest& request
     if (instances.empty()) ++served_count_;
     instances.push_back({session.number, weight, index, process_hash, &session.load});
     if (session.is_agent) ++resources_[resource].agents;
-    if (!resources_[resource].backlog.empty()) mark_freed(session);
+    if (resources_[resource].has_waiting()) mark_freed(session);
   }
 }
 

@@ -42,6 +42,7 @@ struct Resource {
   [[nodiscard]] StateList& waiting_list(const WorkKey& key) {
     return key.is_prepared_xa() ? waiting_for_any : waiting_for_service;
   }
+  [[nodiscard]] bool has_waiting() const { return !waiting_for_any.empty() || !waiting_for_service.empty(); }
   [[nodiscard]] bool is_unused() const { return instances.empty() && backlog.empty(); }
 };
 
