@@ -40,6 +40,7 @@
 #include <cstdint>
 #include <deque>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "common/base/random.h"
@@ -109,16 +110,10 @@ class Delivery : public DeliveryState {
     txn::Action action = txn::Action::commit;
     bool operator==(const Confirmed&) const = default;
   };
-  struct ExpiredSession {
-    txn::SessionNumber number;
-    std::string process;
-    std::vector<std::string> resources;
-  };
   struct Output {
     std::vector<PollResult> polls;
     std::vector<Confirmed> confirmed;
     std::vector<Report> steps;  // results of saga step attempts, and runs whose process was lost
-    std::vector<ExpiredSession> expired;
   };
   // Returns the accumulated output. Call once per batch of calls, so that commands share poll responses.
   [[nodiscard]] Output take_output();
@@ -126,6 +121,14 @@ class Delivery : public DeliveryState {
   [[nodiscard]] bool has_more() const {
     return is_behind_ || !orphans_.empty() || !freed_.empty() || !ready_.empty();
   }
+
+  struct ExpiredSession {
+    txn::SessionNumber number;
+    std::string process;
+    std::vector<std::string> resources;  // empty for a participant in registered transactions
+  };
+  // Returns the sessions that have expired since the last call.
+  [[nodiscard]] std::vector<ExpiredSession> take_expired() { return std::exchange(expired_, {}); }
 
  private:
   void advance_time(std::uint64_t now_ms) { now_ms_ = std::max(now_ms_, now_ms); }
@@ -181,6 +184,7 @@ class Delivery : public DeliveryState {
   std::size_t budget_ = 0;                // remaining budget of the current phase
   bool is_behind_ = false;                // the budget ran out while processing timers
   Output output_;
+  std::vector<ExpiredSession> expired_;
 };
 
 }  // namespace vow::services

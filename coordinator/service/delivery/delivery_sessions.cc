@@ -71,10 +71,13 @@ void Delivery::close(txn::SessionNumber number, std::uint64_t now_ms) {
 }
 
 void Delivery::expire(Session& session) {
+  // No quota covers these copies, so omit routes, whose names may be long and which no process scans.
   ExpiredSession expired{session.number, session.process, {}};
-  for (const InstanceRef& served : session.resources)
-    expired.resources.push_back(resources_[served.resource].name);
-  output_.expired.push_back(std::move(expired));
+  if (!session.host) {
+    for (const InstanceRef& served : session.resources)
+      expired.resources.push_back(resources_[served.resource].name);
+  }
+  expired_.push_back(std::move(expired));
 
   remove(session, /*lost=*/true);
 }

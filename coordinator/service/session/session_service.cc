@@ -160,7 +160,17 @@ void SessionService::close_session(txn::SessionNumber session) {
   if (leader_.delivery.has_session(local_session)) recovery_.on_session_closed();
   leader_.delivery.close(local_session, leader_.monotonic_ms());
   leader_.owners.close(txn::session_index(local_session), leader_.monotonic_ms());
+
+  // The session may have expired, even since the last call of deliver().
+  collect_lost_sessions();
   if (!VOW_INJECTED_BUG(late_close_ignored)) lost_.erase(local_session);
+}
+
+void SessionService::collect_lost_sessions() {
+  for (Delivery::ExpiredSession& expired : leader_.delivery.take_expired()) {
+    const txn::SessionNumber session = expired.number;
+    lost_[session] = {std::move(expired), leader_.monotonic_ms() + retire_delay_ms};
+  }
 }
 
 // Rolls back the undecided transactions of dead processes. A rollback before the decision is always safe, so
@@ -262,10 +272,7 @@ void SessionService::deliver() {
 
   for (const Delivery::Confirmed& confirmed : output.confirmed) router_.on_confirmed(confirmed);
   for (const Report& report : output.steps) sagas_.on_report(report);
-  for (Delivery::ExpiredSession& expired : output.expired) {
-    const txn::SessionNumber session = expired.number;
-    lost_[session] = {std::move(expired), leader_.monotonic_ms() + retire_delay_ms};
-  }
+  collect_lost_sessions();
 }
 
 Result<PollResponse, Error> SessionService::make_response(Delivery::PollResult poll) {

@@ -52,6 +52,7 @@ class SessionService final : public SessionApi {
     std::uint64_t retire_at_ms = 0;
   };
 
+  void collect_lost_sessions();
   void retire_lost_sessions();
   [[nodiscard]] std::optional<Error> check_limits(const OpenSessionRequest& request);
   // Checks that the client is within its share of a limit before it takes the last unit of `amount`. `added`
