@@ -142,9 +142,13 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
   return finish_response(vote.xid, table_.vote(vote, leader_.clock_ms()));
 }
 
-bool TxnService::is_new_vote(const txn::Vote& vote) const {
+bool TxnService::is_new_vote(const txn::Vote& vote) {
+  // An xid that the table lacks may still have an outcome, such as a forced one, which depends on the preparation.
+  if (!is_open(vote.xid)) return false;
+
   const txn::Transaction* const transaction = table_.find(vote.xid);
-  return is_open_or_new(vote.xid) && (transaction == nullptr || !transaction->includes(vote.preparation));
+  if (transaction == nullptr) return true;
+  return transaction->state == txn::State::open && !transaction->includes(vote.preparation);
 }
 
 void TxnService::commit(CommitRequest commit, OutcomeCallback done) {

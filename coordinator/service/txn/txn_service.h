@@ -126,7 +126,7 @@ class TxnService {
   [[nodiscard]] bool is_overloaded(const txn::Xid& xid, const std::string& resource) const;
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
   // Returns true if the vote would add a branch.
-  [[nodiscard]] bool is_new_vote(const txn::Vote& vote) const;
+  [[nodiscard]] bool is_new_vote(const txn::Vote& vote);
   void save_details(const txn::Xid& xid, RequestDetails&& details);
   void charge_or_drop_labels(const txn::Xid& xid, RequestDetails& details);
   void propose(txn::Decide decide);
