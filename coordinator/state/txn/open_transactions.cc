@@ -357,6 +357,10 @@ void OpenTransactions::retire_session(std::uint32_t session) {
   if (session >= retired_.size()) retired_.resize(session + 1);
   retired_[session] = true;
   abort_watermarks_ms_.erase(session);
+
+  // Its open transactions hold locks, so they should not wait for the usual scan.
+  const auto counts = sessions_.find(session);
+  if (counts != sessions_.end() && counts->second.undecided > 0) urgent_pages_ = table_.page_count();
 }
 
 bool OpenTransactions::is_below_watermark(const Xid& xid) const {
@@ -368,11 +372,15 @@ bool OpenTransactions::is_below_watermark(const Xid& xid) const {
 void OpenTransactions::sweep(std::uint64_t now_ms, const IsReachable& is_reachable) {
   // Number of calls per full scan of the table, which takes a few seconds.
   constexpr std::size_t calls_per_scan = 64;
+  constexpr std::size_t max_urgent_pages = 64;  // in one call
   if (table_.size() == 0) return;
+
+  const std::size_t urgent = std::min(urgent_pages_, max_urgent_pages);
+  urgent_pages_ -= urgent;
 
   // Collect first, because processing a transaction may erase it from the table.
   std::vector<Xid> due;
-  for (std::size_t n = table_.page_count() / calls_per_scan + 1; n > 0; --n) {
+  for (std::size_t n = std::max(table_.page_count() / calls_per_scan + 1, urgent); n > 0; --n) {
     sweep_page_ = (sweep_page_ + 1) % table_.page_count();
     table_.for_each_in_page(sweep_page_, [&](const Xid& xid, const Transaction& transaction) {
       if (needs_sweep(xid, transaction, now_ms, is_reachable)) due.push_back(xid);

@@ -356,6 +356,7 @@ class OpenTransactions {
   std::size_t bucket_entries_ = 0;
   std::uint64_t last_bucket_ = 0;  // the last bucket processed
   std::size_t sweep_page_ = 0;     // the page that sweep() scanned last
+  std::size_t urgent_pages_ = 0;   // still to be scanned for the transactions of a retired session
   Output output_;
 };
 
