@@ -135,11 +135,14 @@ std::function<void()> track_poll(const RouteContext& context, api::Call& call) {
   call.poll->connection_id = ++last_id;
   call.poll->is_pooled = true;
 
+  // The connection of a forwarded poll belongs to the follower, and says nothing about the client.
+  if (!context.request.header("vow-client-address").empty()) return {};
+
   const auto notify = [session = call.poll->session, id = call.poll->connection_id](auto& coordinator) {
     if (coordinator.is_leader()) coordinator.sessions().on_disconnect(session, id);
     return node::TaskProgress();
   };
-  return [&loop = context.loop, client = std::string(call.context.client()), notify] {
+  return [&loop = context.loop, client = call.context.client(), notify] {
     (void)loop.post_steps({client}, notify);  // in the client's queue, so that it follows the poll
   };
 }

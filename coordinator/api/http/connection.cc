@@ -210,13 +210,16 @@ void Connection::serve(Request& request) {
   is_head_ = request.method == "HEAD";
   enter(Stage::processing);
 
+  // A proxy may reuse the connection for another client, and close it to cancel that client's request.
+  on_disconnect_ = nullptr;
+
   ++requests_;
   RouteResult result =
       shared_.router.dispatch(request, std::move(identity), shared_.done({number_, requests_}), labels_);
   if (const Response* response = std::get_if<Response>(&result)) return respond(*response);
 
   deferred_ = std::get<DeferredResponse>(std::move(result));
-  if (deferred_->on_disconnect) on_disconnect_ = std::move(deferred_->on_disconnect);
+  on_disconnect_ = std::move(deferred_->on_disconnect);
   deadline_ms_ = net::steady_ms() + static_cast<std::uint64_t>(deferred_->timeout.count());
   if (has_eof_) on_eof();
 }

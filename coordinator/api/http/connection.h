@@ -116,7 +116,7 @@ class Connection final : private net::Stream::Handler {
   bool keep_alive_ = false;
   bool is_head_ = false;
   std::optional<DeferredResponse> deferred_;
-  std::function<void()> on_disconnect_;  // of the latest request that had one
+  std::function<void()> on_disconnect_;  // of the latest request
 
   std::size_t discarded_ = 0;  // bytes discarded after the last request
 };

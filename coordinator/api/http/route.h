@@ -25,7 +25,7 @@ struct DeferredResponse {
   std::chrono::milliseconds timeout{0};
   std::function<Response()> on_complete;          // called when the loop has finished
   std::function<Response(AbortReason)> on_abort;  // called otherwise; the loop may still be working
-  // Called if the client closes the connection, even after the response, unless a later request replaces it.
+  // Called if the client closes the connection, even after the response, unless it has sent another request.
   std::function<void()> on_disconnect{};
 };
 using RouteResult = std::variant<Response, DeferredResponse>;
