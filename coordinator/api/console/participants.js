@@ -24,7 +24,7 @@ const findingFor = ({ resource }) => store.status.findings.find((finding) => fin
 function health(resource) {
   const finding = findingFor(resource);
   if (finding) return tag(findingLabels[finding.kind] ?? "needs attention", severity(finding));
-  if (resource.instances === 0) return "not served";
+  if (resource.instances === (resource.needs_service ? resource.agents : 0)) return "not served";
   return resource.failing > 0 ? "retrying" : "healthy";
 }
 

@@ -77,5 +77,18 @@ TEST_F(Participants, RetiresAResourceOnlyWithAReason) {
   EXPECT_EQ(Json::parse(node_.changes().at(0).body).text("reason"), "deleted");
 }
 
+TEST_F(Participants, ReportsCommandsThatAnAgentCannotExecute) {
+  serve(R"(1,"agents":1,"needs_service":false)", "3", "0");
+  EXPECT_EQ(run_cli({"participants"}).exit, Exit::ok);
+
+  serve(R"(1,"agents":1,"needs_service":true)", "3", "0");
+  const CliResult result = run_cli({"participants"});
+  EXPECT_EQ(result.exit, Exit::degraded);
+  EXPECT_THAT(result.out, HasSubstr("3 commands are queued for payments-db, but only an agent serves it."));
+
+  serve(R"(2,"agents":1,"needs_service":true)", "3", "0");
+  EXPECT_EQ(run_cli({"participants"}).exit, Exit::ok);
+}
+
 }  // namespace
 }  // namespace vow::cli
