@@ -1,10 +1,13 @@
 #include "tests/sim/coordinator/client.h"
 
+#include <algorithm>
 #include <charconv>
 #include <stop_token>
+#include <utility>
 
 #include "coordinator/service/node_coordinator.h"
 #include "tests/sim/coordinator/program.h"
+#include "tests/sim/violation.h"
 
 namespace vow::sim::coordinator {
 namespace {
@@ -17,6 +20,28 @@ NodeId node_at(const std::string& address) {
   std::uint64_t id = 0;
   std::from_chars(address.data(), address.data() + address.size(), id);
   return NodeId(id);
+}
+
+// Returns true if the leader already has the branch of this vote.
+bool has_voted_branch(const services::Leader& leader, const txn::Vote& vote) {
+  if (const registered::Transaction* const entry = leader.context().machine.registered().find(vote.xid)) {
+    return std::ranges::any_of(entry->branches, [&](const registered::Branch& branch) {
+      return branch.preparation == vote.preparation;
+    });
+  }
+
+  const txn::Transaction* const transaction = leader.transactions().open().find(vote.xid);
+  return transaction != nullptr && transaction->includes(vote.preparation);
+}
+
+// Returns true if the node must not accept the vote, because no process could finish its branch.
+bool is_new_and_unserved(World& world, const services::Leader* leader, const txn::Vote& vote) {
+  if (leader == nullptr || !vote.needs_instance || vote.vote_kind != txn::VoteKind::prepared) return false;
+  if (leader->delivery().instance_count(vote.resource) > 0) return false;
+  if (!has_voted_branch(*leader, vote)) return true;
+
+  world.record_event(Rare::vote_repeated_without_agent);
+  return false;
 }
 
 }  // namespace
@@ -113,7 +138,15 @@ void Client::vote(const txn::Vote& vote, ResponseHandler done) {
   send_txn_request(
       to, timeouts_.request,
       [this, to, vote](NodeCoordinator& coordinator, const std::function<void(txn::Response)>& reply) {
-        const auto respond = [this, to, vote, reply](const txn::Response& response) {
+        const bool is_unserved = is_new_and_unserved(world_, coordinator.leader_state(), vote);
+        const auto respond = [this, to, vote, is_unserved, reply](const txn::Response& response) {
+          if (is_unserved && response.verdict == txn::Verdict::accepted) {
+            throw Violation("no new vote is accepted for an unserved resource",
+                            brief(BranchKey{vote.xid, vote.preparation}) + " is accepted for " + vote.resource);
+          }
+          if (is_unserved && response.verdict == txn::Verdict::unknown)
+            world_.record_event(Rare::vote_awaited_agent);
+
           checker_.check_response(to, vote.xid, vote.preparation, response);
           reply(response);
         };
@@ -236,8 +269,14 @@ void Client::keep_session(std::vector<services::ServedResource> resources,
   open_session();
 }
 
+void Client::keep_agent_session(const std::string& resource) {
+  session_request_ = {.process = name(), .resources = {{resource, 1}}, .is_agent = true};
+  open_session();
+}
+
 void Client::open_session() {
   using OpenResult = Result<services::OpenSessionResponse, Error>;
+  if (session_ && replaces_sessions_) replaced_session_ = session_->session;
   session_.reset();
   const NodeId to = presumed_leader();
   // A session with a principal is retired some time after it has closed.
@@ -258,8 +297,24 @@ void Client::open_session() {
         update_clock(session_->clock_ms);
         world_.trace.line("{} has session {} of term {}", name(), session_->session.value(),
                           session_->term.value());
+        close_replaced_session(to);
         poll();
       });
+}
+
+void Client::close_replaced_session(NodeId leader) {
+  const txn::SessionNumber replaced = std::exchange(replaced_session_, txn::SessionNumber());
+  if (replaced.is_zero() || txn::session_term(replaced) != session_->term) return;
+
+  world_.trace.line("{} closes session {}", name(), replaced.value());
+  send_request<bool>(
+      leader, timeouts_.request,
+      [this, leader, replaced](NodeCoordinator&, const std::function<void(bool)>& reply) {
+        if (Host* const host = cluster_.host(leader))
+          dynamic_cast<CoordinatorProgram&>(host->program()).close_session(replaced);
+        reply(true);
+      },
+      [](const std::optional<bool>&) {});
 }
 
 void Client::poll() {
@@ -282,9 +337,10 @@ void Client::poll() {
       [this](const std::optional<PollResult>& response) { handle_poll(response); });
 }
 
-// Polls again after a timeout. The session is lost only if the poll is rejected or the response comes from
-// another term, in which the session number belongs to a different client.
+// Polls again after a timeout, or replaces the session. The session is lost only if the poll is rejected or the
+// response comes from another term, in which the session number belongs to a different client.
 void Client::handle_poll(const std::optional<Result<services::PollResponse, Error>>& result) {
+  if (!result && replaces_sessions_ && random_.chance(0.5)) return open_session();
   if (result && !result->ok()) {
     world_.record_event(Rare::session_lost);
     return after(jitter(random_, timeouts_.backoff), [this] { open_session(); });
@@ -309,6 +365,7 @@ std::uint64_t Client::leader_clock_ms() const {
 
 void Client::on_crash() {
   session_.reset();
+  replaced_session_ = txn::SessionNumber();
   clock_ms_ = 0;
   leader_ = NodeId();
 }

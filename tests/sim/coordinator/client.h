@@ -38,6 +38,9 @@ class Client : public Process {
         checker_(env.checker),
         timeouts_(timeouts) {}
 
+  // Makes the process replace its session after some failed polls, and close each old session through the new one.
+  void replace_sessions() { replaces_sessions_ = true; }
+
  protected:
   using ResponseHandler = std::function<void(const std::optional<txn::Response>&)>;
   template <class T>
@@ -60,6 +63,7 @@ class Client : public Process {
   // Maintains a session with the current leader and polls it for commands.
   void keep_session(std::vector<services::ServedResource> resources,
                     std::optional<std::uint64_t> participant_id = std::nullopt, std::string application = {});
+  void keep_agent_session(const std::string& resource);
   [[nodiscard]] const std::optional<services::OpenSessionResponse>& session() const { return session_; }
   // Returns an estimate of the leader's term clock, or 0 if it is unknown.
   [[nodiscard]] std::uint64_t leader_clock_ms() const;
@@ -90,12 +94,15 @@ class Client : public Process {
 
   void send_txn_request(NodeId to, Time timeout, Request<txn::Response> request, ResponseHandler done);
   void open_session();
+  void close_replaced_session(NodeId leader);
   void poll();
   void handle_poll(const std::optional<Result<services::PollResponse, services::Error>>& result);
   void update_clock(std::uint64_t clock_ms);
 
   services::OpenSessionRequest session_request_;
   std::optional<services::OpenSessionResponse> session_;
+  bool replaces_sessions_ = false;
+  txn::SessionNumber replaced_session_;  // still to be closed, or 0
   std::uint64_t clock_ms_ = 0;
   std::uint64_t clock_at_ms_ = 0;
   NodeId leader_;

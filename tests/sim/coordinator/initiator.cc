@@ -92,7 +92,7 @@ sagas::Definition Initiator::draw_saga() {
   const std::size_t pivot = random_.below(count * 2);  // often out of range: no pivot
   std::string steps;
   for (std::size_t index = 0; index < count; ++index) {
-    Participant* const participant = registry_.participants[random_.below(registry_.participants.size())];
+    Participant* const participant = registry_.step_executors[random_.below(registry_.step_executors.size())];
     const char* const call = random_.chance(0.3) ? "transaction" : "step";
     const std::uint64_t max_attempts = random_.between(1, 6);
     steps += fmt::format(R"({}{{"name":"s{}","call":"{}/{}","pivot":{},)"

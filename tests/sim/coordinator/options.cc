@@ -116,6 +116,8 @@ ScenarioOptions draw_scenario_options(const Options& options) {
   result.starters = random.chance(0.7) ? random.between(1, 3) : 0;
   result.coordinator.leader.registered = draw_registered(random);
   result.coordinator.leader.delivery.registered_report_timeout_ms = random.between(300, 3'000);
+  // The other seeds keep their schedules, on which the search for rare bugs depends.
+  result.has_agents = options.seed % 7 >= 1 && options.seed % 7 <= 3 && !options.has_hold_workload;
   if (varies_placement(options)) result.lock_clients = result.starters = 0;
   return result;
 }

@@ -15,6 +15,8 @@ struct ScenarioOptions {
   std::size_t initiators = 0;
   std::size_t lock_clients = 0;
   std::size_t starters = 0;  // of sagas with HTTP steps
+  // The run has agents and stateless participants, and its initiators replace their sessions.
+  bool has_agents = false;
   Wire::Options wire;
   Client::Timeouts timeouts;
   Participant::Behavior participant;

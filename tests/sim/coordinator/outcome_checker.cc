@@ -43,6 +43,7 @@ void record_coverage(World& world, Reason reason) {
       {Reason::voted_after_commit, Rare::reason_voted_after_commit},
       {Reason::too_many_tombstones, Rare::reason_too_many_tombstones},
       {Reason::session_retired, Rare::reason_session_retired},
+      {Reason::resource_unserved, Rare::reason_resource_unserved},
   };
   if (const auto known = rare.find(reason); known != rare.end()) world.record_event(known->second);
 }

@@ -16,6 +16,13 @@ using Kind = WorkRequest::Kind;
 
 void Participant::on_start() {
   const std::string& resource = database_.resource();
+  if (is_stateless()) return schedule_recovery();
+  if (is_agent()) {
+    keep_agent_session(resource);
+    schedule_agent_crash();
+    return schedule_recovery();
+  }
+
   keep_session({{resource, behavior_.weight}, {resource + "/step"}, {resource + "/transaction"}});
   // After a restart, it is unknown whether a prepared branch has voted. Vote again, or query its outcome.
   for (const BranchKey& key : database_.prepared()) {
@@ -50,11 +57,22 @@ void Participant::on_crash() {
   resolving_.clear();
 }
 
-bool Participant::is_expired(const txn::Xid& xid) const { return leader_clock_ms() >= xid.deadline_ms(); }
+bool Participant::is_expired(const txn::Xid& xid) const {
+  const std::uint64_t now_ms = is_stateless() ? clock_.now().wall_ms : leader_clock_ms();
+  return now_ms >= xid.deadline_ms();
+}
 
 void Participant::work(const WorkRequest& request, std::function<void(WorkReply)> reply) {
-  // Work cannot start without the leader's time.
-  if (leader_clock_ms() == 0 || is_expired(request.xid)) {
+  // A stateless participant gets no command to prepare, so each call has its own branch.
+  if (is_stateless() && request.kind == Kind::shared) {
+    WorkRequest separate = request;
+    separate.kind = Kind::writes;
+    return work(separate, std::move(reply));
+  }
+
+  // A service cannot start work without the leader's time.
+  const bool has_time = is_stateless() || leader_clock_ms() != 0;
+  if (!has_time || is_expired(request.xid)) {
     world_.record_event(Rare::work_rejected_after_deadline);
     return reply({});
   }
@@ -167,23 +185,23 @@ void Participant::prepare(Attempt attempt) {
   if (!faults_disabled_ && random_.chance(behavior_.get_stuck)) database_.set_stuck(key);
   world_.trace.line("{} prepares {}", name(), brief(key));
   database_.prepare(key, Row{RowState::prepared, branch_state.enlistment, id(), world_.clock.now()},
-                    guard([this, attempt] {
+                    guard([this, attempt, key] {
                       Branch* prepared = find(attempt);
-                      if (prepared == nullptr) return;
+                      if (prepared == nullptr || maybe_roll_back_before_vote(attempt, key)) return;
                       prepared->stage = Stage::voting;
                       if (prepared->request.early_reply) reply(*prepared, true);
+                      // Crash at the worst moment: only this participant knows of the branch.
                       if (!faults_disabled_ &&
                           random_.chance(behavior_.crash_prepared * (prepared->enlistment != 0 ? 5 : 1)))
-                        return crash_and_restart();
+                        return crash_and_restart(second);
                       vote_with_retry(attempt);
                     }));
 }
 
-// Crashes at the worst moment: between prepare and vote, only this participant knows of the branch.
-void Participant::crash_and_restart() {
+void Participant::crash_and_restart(Time max_downtime) {
   world_.record_event(Rare::process_crashed);
   crash();
-  world_.clock.after(random_.below(second), [this] { start(); });
+  world_.clock.after(random_.below(max_downtime), [this] { start(); });
 }
 
 void Participant::vote_with_retry(Attempt attempt) {
@@ -206,7 +224,8 @@ void Participant::vote_with_retry(Attempt attempt) {
                        .resource = database_.resource(),
                        .vote_kind = vote_kind,
                        .session = session() ? session()->session : txn::SessionNumber(),
-                       .enlistment = branch_state->enlistment};
+                       .enlistment = branch_state->enlistment,
+                       .needs_instance = is_stateless()};
   if (VOW_INJECTED_BUG(rolls_back_on_changed_vote) && branch_state->refusing && branch_state->votes_sent > 1)
     finish({vote.xid, vote.preparation}, false);
   this->vote(vote, [this, attempt](const std::optional<txn::Response>& response) {
@@ -219,8 +238,13 @@ void Participant::handle_vote_response(Attempt attempt, const std::optional<txn:
   if (branch_state == nullptr || branch_state->stage != Stage::voting) return;
   const BranchKey key{branch_state->request.xid, {branch_state->request.branch, branch_state->nonce}};
   if (maybe_roll_back_wrongly(key, response)) return drop(attempt, false);
-  if (!response && random_.chance(behavior_.query_after_timeout)) resolve(key);
   const Verdict verdict = response ? response->verdict : Verdict::unknown;
+  if (is_stateless()) {
+    if (end_stateless_vote(attempt, key, verdict)) return;
+    return after(jitter(random_, timeouts_.backoff), [this, attempt] { vote_with_retry(attempt); });
+  }
+
+  if (!response && random_.chance(behavior_.query_after_timeout)) resolve(key);
   switch (verdict) {
     case Verdict::accepted:
       if (branch_state->refusing) break;

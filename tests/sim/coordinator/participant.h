@@ -7,6 +7,9 @@
 //                  └────────────┴── final response: this preparation is rolled back
 //
 // A branch shared by several calls is enlisted while it is active, and prepares on the coordinator's command.
+//
+// Two other roles each do a part of this. A stateless participant has no session, and leaves a branch to others once
+// it has voted. An agent does no work, and only finishes the prepared branches of others.
 #pragma once
 
 #include <functional>
@@ -37,7 +40,9 @@ struct WorkReply {
 
 class Participant final : public Client {
  public:
+  enum class Role : std::uint8_t { service, stateless, agent };
   struct Behavior {
+    Role role = Role::service;
     Time work_time = 0;
     // Age at which a prepared branch is queried; the next six fields are probabilities.
     Time in_doubt_timeout = 0;
@@ -91,6 +96,9 @@ class Participant final : public Client {
   void on_crash() override;
   void on_command(const services::Command& command) override;
 
+  [[nodiscard]] bool is_stateless() const { return behavior_.role == Role::stateless; }
+  [[nodiscard]] bool is_agent() const { return behavior_.role == Role::agent; }
+
   // Phase one (participant.cc).
   [[nodiscard]] bool handle_duplicate(const WorkRequest& request,
                                       const std::function<void(WorkReply)>& reply);
@@ -100,7 +108,7 @@ class Participant final : public Client {
   void enlist_with_retry(Attempt attempt);
   void prepare(Attempt attempt);
   void recover(const BranchKey& key, const std::optional<services::Command>& prepare_command);
-  void crash_and_restart();
+  void crash_and_restart(Time max_downtime);
   void vote_with_retry(Attempt attempt);
   void handle_vote_response(Attempt attempt, const std::optional<txn::Response>& response);
   [[nodiscard]] bool maybe_roll_back_wrongly(const BranchKey& key,
@@ -126,6 +134,14 @@ class Participant final : public Client {
   void finish(const BranchKey& key, bool committed);
   // Drops the in-memory state of a branch whose outcome is being written to the database.
   void release(const BranchKey& key);
+
+  // The other roles (participant_roles.cc).
+  [[nodiscard]] bool maybe_roll_back_before_vote(Attempt attempt, const BranchKey& key);
+  // Returns false if the vote must be sent again.
+  [[nodiscard]] bool end_stateless_vote(Attempt attempt, const BranchKey& key, txn::Verdict verdict);
+  void repeat_vote_later(const BranchKey& key);
+  void check_agent_command(const services::Command& command);
+  void schedule_agent_crash();
 
   // Recovery (participant_recovery.cc).
   void schedule_recovery();

@@ -12,6 +12,7 @@ using txn::Verdict;
 
 void Participant::on_command(const services::Command& command) {
   world_.trace.line("{} receives {} {}", name(), txn::name(command.action), brief(key_of(command)));
+  if (is_agent()) check_agent_command(command);
   world_.record_event(behavior_.policy);
   if (command.attempt > 1) world_.record_event(Rare::command_repeated);
   const bool is_step =

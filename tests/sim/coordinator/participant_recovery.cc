@@ -13,6 +13,8 @@ namespace vow::sim::coordinator {
 void Participant::schedule_recovery() {
   after(jitter(random_, behavior_.in_doubt_timeout), [this] {
     drop_stale_branches();
+    if (is_stateless()) return schedule_recovery();
+
     repeat_enlistments();
     std::vector<BranchKey> found = database_.prepared();
     for (const BranchKey& key : found) {
@@ -20,7 +22,7 @@ void Participant::schedule_recovery() {
         maybe_repeat_vote(key);
     }
     // The rows of steps are never deleted, so a few recent ones stand for all.
-    const std::vector<BranchKey> steps = database_.recent_steps(3);
+    const std::vector<BranchKey> steps = is_agent() ? std::vector<BranchKey>() : database_.recent_steps(3);
     found.insert(found.end(), steps.begin(), steps.end());
     send_scan_page(std::move(found), 1);
     schedule_recovery();
@@ -50,6 +52,7 @@ void Participant::send_scan_page(std::vector<BranchKey> remaining, std::int32_t 
   services::ReconcileRequest request;
   request.scan.resource = database_.resource();
   request.scan.process = name();
+  if (is_agent()) request.scan.__set_is_agent(true);
   request.scan.page = page;
   request.scan.has_more = !remaining.empty();
   request.scan.min_age_ms = static_cast<std::int64_t>(behavior_.in_doubt_timeout / millisecond);

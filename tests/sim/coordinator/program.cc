@@ -11,6 +11,19 @@ namespace vow::sim::coordinator {
 
 std::uint64_t CoordinatorProgram::digest() const { return digest_of(replica_.machine()); }
 
+void CoordinatorProgram::tick(node::Node& /*node*/) {
+  coordinator_.tick();
+  if (const services::Leader* const leader = coordinator_.leader_state()) session_checker_.after_tick(*leader);
+}
+
+void CoordinatorProgram::close_session(txn::SessionNumber session) {
+  const services::Leader* const leader = coordinator_.leader_state();
+  if (leader == nullptr) return;
+
+  session_checker_.before_close(*leader, session);
+  coordinator_.sessions().close_session(session);
+}
+
 bool CoordinatorProgram::run_iteration(node::Node& node) {
   http_.deliver();
   const bool more = coordinator_.turn();
@@ -77,6 +90,7 @@ void CoordinatorProgram::check_leader(const services::Leader& leader, NodeId nod
     next_pause_ms_ = 0;
   }
   check_pause(leader, node);
+  session_checker_.after_iteration(leader);
   if (leader.transactions().counters().resumed > 0) world_.record_event(Rare::decision_resumed);
   if (leader.transactions().counters().unserved > 0) world_.record_event(Rare::rollback_unserved);
   if (leader.clock_has_drifted()) world_.record_event(Rare::leader_clock_skewed);

@@ -8,6 +8,7 @@
 #include "coordinator/service/context/replica.h"
 #include "coordinator/service/node_coordinator.h"
 #include "tests/sim/coordinator/access_checker.h"
+#include "tests/sim/coordinator/session_checker.h"
 #include "tests/sim/program.h"
 #include "tests/sim/saga/rest_services.h"
 #include "tests/sim/world.h"
@@ -33,11 +34,14 @@ class CoordinatorProgram final : public Program {
     coordinator_.on_access_changed([this](const auto& table) { published_ = table; });
   }
   void wake(txn::ClockTime now) override { coordinator_.wake(now); }
-  void tick(node::Node& /*node*/) override { coordinator_.tick(); }
+  void tick(node::Node& node) override;
   [[nodiscard]] bool run_iteration(node::Node& node) override;
 
   [[nodiscard]] std::uint64_t digest() const override;
   void check_invariants() const override { coordinator_.check_invariants(); }
+
+  // Executes a client's request to close a session.
+  void close_session(txn::SessionNumber session);
 
   [[nodiscard]] services::NodeCoordinator& coordinator() { return coordinator_; }
   // Sets a callback that runs once per term, as soon as this node serves requests as leader.
@@ -60,6 +64,7 @@ class CoordinatorProgram final : public Program {
   services::Replica replica_;
   services::NodeCoordinator coordinator_;
   NodeHttpClient http_;
+  SessionChecker session_checker_{world_};
   Term led_term_;
   std::uint64_t clock_ms_ = 0;  // last reading in term led_term_
   bool clock_skewed_ = false;

@@ -91,6 +91,7 @@ void CoordinatorScenario::start(const Context& context) {
   wire_ = std::make_unique<Wire>(world_, context.network, options_.wire, random.fork());
   const Client::Environment env{world_, *wire_, context.cluster, checker_};
   add_participants(env, random);
+  if (options_.has_agents) add_agents(env, random);
   add_initiators(env, random);
   for (std::size_t index = 0; index < options_.lock_clients; ++index) {
     lock_clients_.push_back(std::make_unique<LockClient>(env, next_process_, fmt::format("locker{}", index),
@@ -147,16 +148,39 @@ void CoordinatorScenario::add_participants(const Client::Environment& env, Rando
         std::make_unique<Database>(world_, checker_, resource, options_.database, random.fork()));
     const std::uint64_t instances = random.between(1, options_.max_instances);
     for (std::uint64_t instance = 0; instance < instances; ++instance) {
-      Participant::Behavior behavior = options_.participant;
-      behavior.policy = policy_event(options_.coordinator.leader.delivery.policy);
-      behavior.weight = static_cast<std::uint32_t>(random.between(1, 5));
-      participants_.push_back(
-          std::make_unique<Participant>(env, next_process_, fmt::format("{}/{}", resource, instance),
-                                        options_.timeouts, behavior, *databases_.back(), random.fork()));
-      next_process_ = next_process_.next();
-      registry_.participants.push_back(participants_.back().get());
+      add_participant(env, fmt::format("{}/{}", resource, instance), Participant::Role::service,
+                      *databases_.back(), random);
     }
   }
+}
+
+void CoordinatorScenario::add_agents(const Client::Environment& env, Random& random) {
+  using Role = Participant::Role;
+  for (const auto& database : databases_) {
+    if (random.chance(0.7)) add_participant(env, database->resource() + "/agent", Role::agent, *database, random);
+  }
+
+  databases_.push_back(std::make_unique<Database>(world_, checker_, "s", options_.database, random.fork()));
+  Database& database = *databases_.back();
+  add_participant(env, "s/0", Role::stateless, database, random);
+  add_participant(env, "s/1", Role::stateless, database, random);
+  add_participant(env, "s/agent0", Role::agent, database, random);
+  if (random.chance(0.3)) add_participant(env, "s/agent1", Role::agent, database, random);
+}
+
+void CoordinatorScenario::add_participant(const Client::Environment& env, const std::string& name,
+                                          Participant::Role role, Database& database, Random& random) {
+  Participant::Behavior behavior = options_.participant;
+  behavior.role = role;
+  behavior.policy = policy_event(options_.coordinator.leader.delivery.policy);
+  behavior.weight = static_cast<std::uint32_t>(random.between(1, 5));
+  participants_.push_back(std::make_unique<Participant>(env, next_process_, name, options_.timeouts, behavior,
+                                                        database, random.fork()));
+  next_process_ = next_process_.next();
+
+  Participant* const added = participants_.back().get();
+  if (role != Participant::Role::agent) registry_.participants.push_back(added);
+  if (role == Participant::Role::service) registry_.step_executors.push_back(added);
 }
 
 void CoordinatorScenario::add_initiators(const Client::Environment& env, Random& random) {
@@ -164,6 +188,7 @@ void CoordinatorScenario::add_initiators(const Client::Environment& env, Random&
     initiators_.push_back(std::make_unique<Initiator>(env, next_process_, fmt::format("i{}", index),
                                                       options_.timeouts, options_.initiator, registry_,
                                                       random.fork()));
+    if (options_.has_agents) initiators_.back()->replace_sessions();
     next_process_ = next_process_.next();
   }
 }
