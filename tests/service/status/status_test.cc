@@ -79,6 +79,21 @@ TEST_F(StatusTest, NamesTheAgents) {
   EXPECT_THAT(status().agents, ElementsAre("agent/7"));
 }
 
+TEST_F(StatusTest, ReportsAServiceThatIsDownBesideAnAgent) {
+  const OpenSessionRequest agent{.process = "agent", .resources = {{"a", 1}}, .is_agent = true};
+  ASSERT_TRUE(coordinator().sessions().open_session(agent).ok());
+
+  const txn::Xid xid = begin();
+  const txn::Vote tcc_vote{xid, preparation("-a"), "a", txn::VoteKind::prepared, {}, 0};
+  ASSERT_EQ(coordinator().transactions().vote(tcc_vote).verdict, Verdict::accepted);
+  roll_back(xid);
+  EXPECT_THAT(findings_after(3'000),
+              ElementsAre(StartsWith("! Only an agent, which runs no callbacks, serves a: ")));
+
+  confirm_all(open_session({{"a", 1}}));
+  EXPECT_THAT(findings_after(1'000), IsEmpty());
+}
+
 TEST_F(StatusTest, ReportsRollbackErrorOfDatabase) {
   const auto session = open_session({{"a"}, {"b"}});
   const txn::Xid xid = begin_with_votes(session);

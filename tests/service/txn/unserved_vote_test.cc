@@ -1,0 +1,142 @@
+// The votes of stateless participants, which only another process can finish.
+#include "tests/service/coordinator_fixture.h"
+
+namespace vow::services {
+namespace {
+
+class UnservedVoteTest : public NodeCoordinatorTest {
+ protected:
+  // The time from the start of a term in which agents may still be reconnecting.
+  static constexpr std::uint64_t reconnect_ms = 5'000;
+
+  txn::SessionNumber open_agent() {
+    const OpenSessionRequest request{.process = "agent", .resources = {{"db", 1}}, .is_agent = true};
+    return coordinator().sessions().open_session(request)->session;
+  }
+  static txn::Vote stateless_vote(const txn::Xid& xid, const char* branch = "a") {
+    return {.xid = xid,
+            .preparation = preparation(branch),
+            .resource = "db",
+            .vote_kind = txn::VoteKind::prepared,
+            .session = txn::SessionNumber(),
+            .needs_instance = true};
+  }
+  txn::Response send(const txn::Vote& request) { return coordinator().transactions().vote(request); }
+  txn::Response commit_with_vote(const txn::Xid& xid) {
+    responses.clear();
+    coordinator().transactions().commit(
+        {.xid = xid, .preparations = {preparation("a")}, .votes = {stateless_vote(xid)}},
+        [this](const txn::Response& response) { responses.push_back(response); });
+    node.turn();
+    return responses.at(0);
+  }
+  static txn::Response unserved(std::uint32_t unfinished) {
+    return {Verdict::rolled_back, txn::Reason::resource_unserved, unfinished};
+  }
+};
+
+TEST_F(UnservedVoteTest, IsUnknownDuringTheFirstFiveSecondsOfATerm) {
+  const txn::Xid xid = begin();
+  node.advance(reconnect_ms - 50);
+  EXPECT_EQ(send(stateless_vote(xid)).verdict, Verdict::unknown);
+  EXPECT_EQ(commit_with_vote(xid).verdict, Verdict::unknown);
+  EXPECT_EQ(outcome(xid), Verdict::open);
+
+  node.advance(50);
+  EXPECT_EQ(commit_with_vote(xid), unserved(0));
+}
+
+TEST_F(UnservedVoteTest, IsAcceptedOnceTheAgentHasReconnected) {
+  node.advance(reconnect_ms);
+  node.restart_as_leader();
+  const txn::Xid xid = begin();
+  EXPECT_EQ(commit_with_vote(xid).verdict, Verdict::unknown);
+
+  const txn::SessionNumber agent = open_agent();
+  EXPECT_EQ(commit_with_vote(xid).verdict, Verdict::committed);
+  EXPECT_EQ(poll(agent).commands.at(0).action, txn::Action::commit);
+}
+
+TEST_F(UnservedVoteTest, RollsBackTheWholeTransactionForGood) {
+  node.advance(reconnect_ms);
+  const txn::Xid xid = begin();
+  ASSERT_EQ(vote(xid, "b"), Verdict::accepted) << "a voter that finishes its own branch needs no instance";
+  EXPECT_EQ(send(stateless_vote(xid)), unserved(1));
+
+  open_agent();
+  EXPECT_EQ(send(stateless_vote(xid)), unserved(1));
+  EXPECT_EQ(commit_with_vote(xid), unserved(1));
+}
+
+TEST_F(UnservedVoteTest, OnlyAPreparedBranchNeedsAnInstance) {
+  node.advance(reconnect_ms);
+  txn::Vote request = stateless_vote(begin());
+  request.vote_kind = txn::VoteKind::read_only;
+  EXPECT_EQ(send(request).verdict, Verdict::accepted);
+}
+
+TEST_F(UnservedVoteTest, AgentIsNoInstanceForATccBranch) {
+  node.advance(reconnect_ms);
+  open_agent();
+  EXPECT_EQ(send(stateless_vote(begin(), "-a")), unserved(0));
+
+  open_session({{"db", 1}});
+  EXPECT_EQ(send(stateless_vote(begin(), "-a")).verdict, Verdict::accepted);
+}
+
+TEST_F(UnservedVoteTest, RepetitionKeepsItsResponseAfterTheAgentHasDied) {
+  node.advance(reconnect_ms);
+  const txn::SessionNumber agent = open_agent();
+  const txn::Xid xid = begin();
+  ASSERT_EQ(send(stateless_vote(xid)).verdict, Verdict::accepted);
+  coordinator().sessions().close_session(agent);
+
+  EXPECT_EQ(send(stateless_vote(xid)).verdict, Verdict::accepted);
+  EXPECT_EQ(commit_with_vote(xid).verdict, Verdict::committed);
+  EXPECT_EQ(commit_with_vote(xid).verdict, Verdict::committed);
+  EXPECT_EQ(send(stateless_vote(xid)).verdict, Verdict::committed);
+
+  node.restart_as_leader();
+  EXPECT_EQ(commit_with_vote(xid).verdict, Verdict::committed);
+  node.advance(reconnect_ms);
+  EXPECT_EQ(commit_with_vote(xid).verdict, Verdict::committed);
+}
+
+TEST_F(UnservedVoteTest, XidThatCannotCommitGetsItsUsualResponse) {
+  txn::Xid foreign = begin();
+  ++foreign.cluster_id;
+  EXPECT_EQ(send(stateless_vote(foreign)).verdict, Verdict::wrong_cluster);
+
+  const txn::Xid earlier = begin();
+  node.restart_as_leader();
+  EXPECT_EQ(send(stateless_vote(earlier)).reason, txn::Reason::leader_changed);
+}
+
+class UnservedHistoryTest : public UnservedVoteTest {
+ protected:
+  struct RollbackReasons final : HistorySink {
+    void rolled_back(const RecentTransactions::Entry& entry) override {
+      reasons.push_back(entry.response.reason);
+    }
+    std::vector<txn::Reason> reasons;
+  };
+
+  // Rolls back one transaction for lack of an agent.
+  void reject_vote() {
+    node.restart();
+    coordinator().set_history(history);
+    node.run_until_leader();
+    node.advance(reconnect_ms);
+    EXPECT_EQ(commit_with_vote(begin()), unserved(0));
+  }
+
+  RollbackReasons history;
+};
+
+TEST_F(UnservedHistoryTest, StoresAnOlderReasonBeforeClusterVersionTwo) {
+  reject_vote();
+  EXPECT_THAT(history.reasons, ::testing::ElementsAre(txn::Reason::vote_refused));
+}
+
+}  // namespace
+}  // namespace vow::services
