@@ -25,7 +25,10 @@ constexpr auto first_warning_delay = 2s;
 constexpr auto warning_interval = 10s;
 constexpr std::string_view superseded_message =
     "this node belongs to the cluster from before a restore, and must be stopped permanently";
-constexpr auto poll_wait = 20'000ms;
+// A pending poll keeps the session alive, so a longer wait would delay the rollback for a frozen process.
+constexpr auto poll_wait = 1'000ms;
+// LeaderMonitor detects a frozen leader long before this.
+constexpr auto poll_timeout = 20'000ms;
 constexpr auto close_session_timeout = 200ms;
 constexpr std::int32_t max_commands_per_poll = 1'000;
 
@@ -512,7 +515,7 @@ void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
   while (true) {
     send_reports(*connection);  // First, so that the coordinator does not resend these commands.
     request.__set_drained(is_drained_);
-    connection->client().poll(request, poll_wait + options_.call_timeout, on_response);
+    connection->client().poll(request, poll_timeout + options_.call_timeout, on_response);
     auto response = wait_for(*polling, connection);
     if (!response) break;
 

@@ -20,7 +20,7 @@ import (
 
 const (
 	CallTimeout = 2 * time.Second
-	pollWait    = 2 * time.Second // for which the leader holds a poll without commands
+	pollWait    = 1 * time.Second // for which the leader holds a poll without commands
 	RetryPause  = 20 * time.Millisecond
 
 	// While there is no session, the client logs warnings.

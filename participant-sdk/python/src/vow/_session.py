@@ -21,7 +21,7 @@ from ._threads import backoff, log
 
 Body = Callable[["Session"], dict[str, Any]]
 _VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", *VERDICT_CODES}
-_POLL_MS = 2000
+_POLL_MS = 1000
 _AWAITED_BACKOFF = 0.1  # the longest backoff while callers need a session
 _FIRST_WARNING_DELAY = 2  # without a session
 _WARNING_INTERVAL = 30
