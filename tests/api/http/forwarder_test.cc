@@ -98,6 +98,31 @@ TEST(Forwarder, PassesCallerAndTraceContext) {
       "anonymous 127.0.0.1: " + trace + " none");
 }
 
+TEST(Forwarder, ConnectionOfAFollowerSaysNothingAboutItsClient) {
+  std::vector<std::uint64_t> disconnected;  // loop only
+  TestServer leader;
+  leader.run_on_loop([&](FakeCoordinator& coordinator) {
+    coordinator.on_cut_off = [&](txn::SessionNumber session, std::uint64_t) {
+      disconnected.push_back(session.value());
+    };
+  });
+
+  {
+    ForwarderNode follower;
+    follower.set_leader(leader.port());
+    ASSERT_EQ(follower.send("POST", "/v1/sessions/1/poll").status, 200);
+  }
+
+  // The leader sees the end of this connection after that of the follower's.
+  ASSERT_EQ(leader.post("/v1/sessions/2/poll").status, 200);
+  std::vector<std::uint64_t> seen;
+  ASSERT_TRUE(eventually([&] {
+    leader.run_on_loop([&](FakeCoordinator&) { seen = disconnected; });
+    return !seen.empty();
+  }));
+  EXPECT_THAT(seen, ::testing::ElementsAre(2u));
+}
+
 TEST(Forwarder, ForwardsOnlyOnce) {
   ForwarderNode first(std::chrono::milliseconds(0));
   ForwarderNode second(std::chrono::milliseconds(0));
