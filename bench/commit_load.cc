@@ -68,7 +68,12 @@ wire::RollbackRequest make_rollback(const std::string& xid) {
 wire::OpenSessionResponse open_session(rpc::Client& client) {
   wire::OpenSessionRequest request;
   request.process = "bench";
-  return value_or_exit(client.open_session(request, call_timeout), "opening a session");
+  wire::OpenSessionResponse opened = value_or_exit(client.open_session(request, call_timeout), "opening a session");
+
+  wire::CloseSessionRequest close;
+  close.session = opened.session;
+  (void)value_or_exit(client.close_session(close, call_timeout), "closing a session");
+  return opened;
 }
 
 Participant::Participant(std::uint16_t port, std::size_t branches, std::vector<std::string> steps)

@@ -52,7 +52,7 @@ class Participant {
   std::atomic<bool> idle_{false};
 };
 
-// Opens a session that serves no resources.
+// Returns a session that only provides xids. It is closed, because its expiry would roll back its transactions.
 [[nodiscard]] wire::OpenSessionResponse open_session(rpc::Client& client);
 
 // Generates xids for one session.

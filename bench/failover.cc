@@ -57,6 +57,13 @@ class Session {
       const auto opened = client_->open_session(request_, request_timeout);
       if (!opened) continue;
       xids_.emplace(*opened);
+
+      // Only a participant polls. The expiry of another session would roll back its transactions.
+      if (request_.resources.empty()) {
+        wire::CloseSessionRequest close;
+        close.session = opened->session;
+        if (!client_->close_session(close, request_timeout)) continue;
+      }
       return true;
     }
     std::this_thread::sleep_for(10ms);

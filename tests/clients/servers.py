@@ -59,7 +59,8 @@ def request(port, method, path, body=None, headers=(), timeout=120, tls=None):
     connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=timeout, context=tls) if tls else
                   http.client.HTTPConnection("127.0.0.1", port, timeout=timeout))
     try:
-        connection.request(method, path, body, dict(headers))
+        # Without this header, the close after a poll would end its session.
+        connection.request(method, path, body, {"Connection": "close", **dict(headers)})
         response = connection.getresponse()
         return response, response.read()
     except http.client.HTTPException as error:

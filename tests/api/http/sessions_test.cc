@@ -123,7 +123,8 @@ TEST(Sessions, AreListed) {
   EXPECT_EQ(
       server.get("/v1/sessions").body,
       R"({"node":"18000000000000000001","is_leader":true,"sessions":[{"session":"5","process":"pay@host",)"
-      R"("idle_ms":10,"polling":true,"resources":[{"resource":"db","weight":2}],"resources_omitted":0,"in_flight":3,"queued":4}]})"
+      R"("idle_ms":10,"polling":true,"resources":[{"resource":"db","weight":2}],"resources_omitted":0,"in_flight":3,"queued":4,)"
+      R"("is_agent":false}]})"
       "\n");
 }
 
