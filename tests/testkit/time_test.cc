@@ -53,11 +53,27 @@ TEST_F(TimeTest, ExpiresTransactionInCoordinator) {
     call.complete(service.serve("take", call.headers(), take).headers);
   };
   EXPECT_THROW(client.run("take", {.timeout = 60s}, work), crashed);
-  cluster_.advance(50s);
   EXPECT_EQ(cluster_.outcome(xid), outcome::unknown);
   EXPECT_EQ(cluster_.transactions().at(0).state, "open");
-  cluster_.advance(11s);
+
+  // One jump passes the deadline before the session of the crashed caller can be retired.
+  cluster_.advance(61s);
   EXPECT_EQ(cluster_.outcome(xid), outcome::rolled_back);
+}
+
+TEST_F(TimeTest, RollsBackTransactionOfCrashedCaller) {
+  client client(cluster_.options());
+  FakeResource stock(client, "stock-db", store_);
+  cluster_.crash_before(step::commit);
+  std::string xid;
+  const auto work = [&](tx& txn) {
+    xid = txn.xid();
+    stock.enlist(txn).add("thing", -1);
+  };
+  EXPECT_THROW(client.run("take", {.timeout = 1h}, work), crashed);
+
+  cluster_.advance(1min);
+  EXPECT_TRUE(eventually([&] { return cluster_.outcome(xid) == outcome::rolled_back; }));
 }
 
 TEST_F(TimeTest, ExpiresOutcomeWait) {

@@ -216,20 +216,15 @@ TEST_F(ActionsInAllDatabases, RemoteActionsFollowOutcome) {
   EXPECT_TRUE(eventually([&] { return goods() == "free 100, reserved 0, notes 0"; })) << goods();
 }
 
-TEST_F(ActionsInAllDatabases, CancelAfterDeadlineWhenProcessCrashes) {
-  const std::string xid = reserve_and_die("attempt", 4s);
+TEST_F(ActionsInAllDatabases, CancelBeforeDeadlineWhenProcessCrashes) {
+  const std::string xid = reserve_and_die("attempt", 300s);
   EXPECT_EQ(goods(), "free 90, reserved 10, notes 0");
   const std::uint64_t deadline_ms = txn::parse_xid(xid)->deadline_ms();
   const Stores next(places_, eager());
-  // All branches stay prepared until the deadline.
-  while (now_ms() < deadline_ms) {
-    const std::string seen = records("prepared");
-    if (now_ms() < deadline_ms) {
-      EXPECT_EQ(seen, "1");
-    }
-  }
+
+  // The leader retires the session of the dead process.
   EXPECT_TRUE(eventually([&] { return records("cancelled") == "1"; }));
-  EXPECT_GE(now_ms(), deadline_ms);
+  EXPECT_LT(now_ms(), deadline_ms);
   EXPECT_EQ(goods(), "free 100, reserved 0, notes 0");
 }
 
