@@ -1,5 +1,7 @@
 #include "tests/sim/coordinator/session_checker.h"
 
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "tests/sim/coordinator/branch_key.h"
@@ -36,6 +38,7 @@ void SessionChecker::observe(const services::Leader& leader) {
     }
 
     expired_[*session].expired_ms = leader.context().monotonic_ms();
+    has_new_expiry_ = true;
     session = live_.erase(session);
   }
 }
@@ -60,6 +63,8 @@ void SessionChecker::before_close(const services::Leader& leader, txn::SessionNu
 
 void SessionChecker::after_iteration(const services::Leader& leader) {
   observe(leader);
+  if (!std::exchange(has_new_expiry_, false)) return;
+
   for (auto& [session, expiry] : expired_) {
     if (!expiry.iterated_ms) expiry.iterated_ms = leader.context().monotonic_ms();
   }

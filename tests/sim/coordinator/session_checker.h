@@ -44,6 +44,7 @@ class SessionChecker {
   std::uint32_t last_session_ = 0;
   std::set<std::uint32_t> live_;
   std::map<std::uint32_t, Expiry> expired_;
+  bool has_new_expiry_ = false;  // since the last iteration
   std::set<std::uint32_t> closed_in_time_;
 };
 
