@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sdk/client/fake_resource.h"
+#include "tests/support/eventually.h"
 
 #include "vow/testing.h"
 
