@@ -68,7 +68,8 @@ wire::RollbackRequest make_rollback(const std::string& xid) {
 wire::OpenSessionResponse open_session(rpc::Client& client) {
   wire::OpenSessionRequest request;
   request.process = "bench";
-  wire::OpenSessionResponse opened = value_or_exit(client.open_session(request, call_timeout), "opening a session");
+  wire::OpenSessionResponse opened =
+      value_or_exit(client.open_session(request, call_timeout), "opening a session");
 
   wire::CloseSessionRequest close;
   close.session = opened.session;

@@ -55,8 +55,8 @@ std::string resource_warnings(const std::vector<wire::ResourceInfo>& resources) 
   for (const wire::ResourceInfo& resource : resources) {
     const std::string name = sanitize(resource.resource);
     if (resource.backlog > 0 && resource.instances == (resource.needs_service ? resource.agents : 0)) {
-      warning_text += fmt::format("{} commands are queued for {}, but {} serves it.\n", resource.backlog, name,
-                                  resource.agents > 0 ? "only an agent" : "no process");
+      warning_text += fmt::format("{} commands are queued for {}, but {} serves it.\n", resource.backlog,
+                                  name, resource.agents > 0 ? "only an agent" : "no process");
     }
     if (resource.failing > 0) {
       warning_text +=

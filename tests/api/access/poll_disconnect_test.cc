@@ -41,7 +41,8 @@ TEST_F(PollDisconnect, EndsTheSessionJustAfterACommand) {
   ASSERT_THAT(post(service_, session + "/poll", R"({"wait_ms":20000})").body, ::testing::HasSubstr(xid));
   ASSERT_TRUE(eventually([&] { return !is_open(session); }, std::chrono::milliseconds(50)));
 
-  EXPECT_THAT(post(service_, open_session() + "/poll", R"({"wait_ms":20000})").body, ::testing::HasSubstr(xid));
+  EXPECT_THAT(post(service_, open_session() + "/poll", R"({"wait_ms":20000})").body,
+              ::testing::HasSubstr(xid));
 }
 
 TEST_F(PollDisconnect, KeepsTheSessionIfThePollAnnouncedTheClose) {

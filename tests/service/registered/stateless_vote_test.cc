@@ -41,7 +41,8 @@ TEST_F(RegisteredStatelessTest, UnservedVoteRollsBackFromTheFifthSecondOfATerm) 
 
   // The rollback is replicated, with a reason that every release can read.
   restart();
-  const txn::Response stored = coordinator().transactions().outcome(xid, std::nullopt, txn::CallerRole::watcher);
+  const txn::Response stored =
+      coordinator().transactions().outcome(xid, std::nullopt, txn::CallerRole::watcher);
   EXPECT_EQ(stored.verdict, Verdict::rolled_back);
   EXPECT_EQ(stored.reason, txn::Reason::vote_refused);
 }

@@ -141,8 +141,9 @@ void Client::vote(const txn::Vote& vote, ResponseHandler done) {
         const bool is_unserved = is_new_and_unserved(world_, coordinator.leader_state(), vote);
         const auto respond = [this, to, vote, is_unserved, reply](const txn::Response& response) {
           if (is_unserved && response.verdict == txn::Verdict::accepted) {
-            throw Violation("no new vote is accepted for an unserved resource",
-                            brief(BranchKey{vote.xid, vote.preparation}) + " is accepted for " + vote.resource);
+            throw Violation(
+                "no new vote is accepted for an unserved resource",
+                brief(BranchKey{vote.xid, vote.preparation}) + " is accepted for " + vote.resource);
           }
           if (is_unserved && response.verdict == txn::Verdict::unknown)
             world_.record_event(Rare::vote_awaited_agent);

@@ -17,9 +17,9 @@ namespace vow::sim::coordinator {
 
 // State shared by all clients of a run.
 struct Registry {
-  std::vector<Participant*> participants;  // all that accept calls
+  std::vector<Participant*> participants;    // all that accept calls
   std::vector<Participant*> step_executors;  // those that also execute saga steps
-  std::vector<txn::Xid> transactions;  // every transaction of the run
+  std::vector<txn::Xid> transactions;        // every transaction of the run
 };
 
 class Initiator final : public Client {

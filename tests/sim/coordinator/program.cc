@@ -13,7 +13,8 @@ std::uint64_t CoordinatorProgram::digest() const { return digest_of(replica_.mac
 
 void CoordinatorProgram::tick(node::Node& /*node*/) {
   coordinator_.tick();
-  if (const services::Leader* const leader = coordinator_.leader_state()) session_checker_.after_tick(*leader);
+  if (const services::Leader* const leader = coordinator_.leader_state())
+    session_checker_.after_tick(*leader);
 }
 
 void CoordinatorProgram::close_session(txn::SessionNumber session) {

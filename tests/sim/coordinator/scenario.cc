@@ -157,7 +157,8 @@ void CoordinatorScenario::add_participants(const Client::Environment& env, Rando
 void CoordinatorScenario::add_agents(const Client::Environment& env, Random& random) {
   using Role = Participant::Role;
   for (const auto& database : databases_) {
-    if (random.chance(0.7)) add_participant(env, database->resource() + "/agent", Role::agent, *database, random);
+    if (random.chance(0.7))
+      add_participant(env, database->resource() + "/agent", Role::agent, *database, random);
   }
 
   databases_.push_back(std::make_unique<Database>(world_, checker_, "s", options_.database, random.fork()));

@@ -53,8 +53,8 @@ class CoordinatorScenario final : public Scenario {
   void add_participants(const Client::Environment& env, Random& random);
   // Adds agents beside the services, and a database that has only agents and stateless participants.
   void add_agents(const Client::Environment& env, Random& random);
-  void add_participant(const Client::Environment& env, const std::string& name,
-                               Participant::Role role, Database& database, Random& random);
+  void add_participant(const Client::Environment& env, const std::string& name, Participant::Role role,
+                       Database& database, Random& random);
   void add_initiators(const Client::Environment& env, Random& random);
   [[nodiscard]] std::optional<std::string> pending_leader_work() const;
   [[nodiscard]] std::optional<std::string> retained_decisions() const;
