@@ -6,6 +6,9 @@ namespace {
 
 class UnservedVoteTest : public NodeCoordinatorTest {
  protected:
+  explicit UnservedVoteTest(std::uint32_t cluster_version = 1)
+      : NodeCoordinatorTest(options(), cluster_version) {}
+
   // The time from the start of a term in which agents may still be reconnecting.
   static constexpr std::uint64_t reconnect_ms = 5'000;
 
@@ -114,6 +117,8 @@ TEST_F(UnservedVoteTest, XidThatCannotCommitGetsItsUsualResponse) {
 
 class UnservedHistoryTest : public UnservedVoteTest {
  protected:
+  explicit UnservedHistoryTest(std::uint32_t cluster_version = 1) : UnservedVoteTest(cluster_version) {}
+
   struct RollbackReasons final : HistorySink {
     void rolled_back(const RecentTransactions::Entry& entry) override {
       reasons.push_back(entry.response.reason);
@@ -136,6 +141,16 @@ class UnservedHistoryTest : public UnservedVoteTest {
 TEST_F(UnservedHistoryTest, StoresAnOlderReasonBeforeClusterVersionTwo) {
   reject_vote();
   EXPECT_THAT(history.reasons, ::testing::ElementsAre(txn::Reason::vote_refused));
+}
+
+class UnservedHistoryAfterUpgradeTest : public UnservedHistoryTest {
+ protected:
+  UnservedHistoryAfterUpgradeTest() : UnservedHistoryTest(/*cluster_version=*/2) {}
+};
+
+TEST_F(UnservedHistoryAfterUpgradeTest, StoresItsOwnReason) {
+  reject_vote();
+  EXPECT_THAT(history.reasons, ::testing::ElementsAre(txn::Reason::resource_unserved));
 }
 
 }  // namespace
