@@ -164,8 +164,7 @@ func (c *Client) callSaga(ctx context.Context, r session.Request, response any) 
 }
 
 // WaitForSaga waits until a saga has finished. If ctx ends first, it returns the latest status and the context's
-// error, or [ErrOutcomeUnknown] if the coordinator has not responded. A wait that begins during an outage fails
-// immediately with that error; see [Config.CoordinatorTimeout].
+// error, or [ErrOutcomeUnknown] if the coordinator has not responded.
 func (c *Client) WaitForSaga(ctx context.Context, id string) (SagaStatus, error) {
 	var last SagaStatus
 	var wait time.Duration // the first request does not wait, so that there is a status when ctx ends
@@ -173,8 +172,7 @@ func (c *Client) WaitForSaga(ctx context.Context, id string) (SagaStatus, error)
 	for {
 		var status SagaStatus
 		path := fmt.Sprintf("/v1/sagas/%s/end?wait_ms=%d", url.PathEscape(id), wait.Milliseconds())
-		r := session.Request{Method: "GET", Path: path, Wait: wait, FailFast: last.State == ""}
-		_, err := c.cluster.Call(ctx, r, &status)
+		_, err := c.cluster.Call(ctx, session.Request{Method: "GET", Path: path, Wait: wait}, &status)
 		switch {
 		case err != nil && ctx.Err() != nil && last.State != "":
 			return last, ctx.Err()

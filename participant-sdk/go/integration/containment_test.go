@@ -42,8 +42,6 @@ func TestOutageFailsNewRequestsButNotTheWaitForAnOutcome(t *testing.T) {
 	start := time.Now()
 	_, err := s.Lock(limited, s.name+"-other", vow.LockOptions{})
 	expectError(t, err, vow.ErrUnavailable)
-	_, err = s.WaitForSaga(limited, xid)
-	expectError(t, err, vow.ErrOutcomeUnknown)
 	lock.Unlock()
 	expect(t, "a prompt return", time.Since(start) < 2*time.Second, true)
 
