@@ -32,6 +32,13 @@ async def open_or_raise(connection, kind, **fields):
     return response
 
 
+async def lasting_xids(connection, timeout_seconds):
+    """Returns the xids of a closed session. If the session expired instead, its transactions would roll back."""
+    session = await open_or_raise(connection, "session")
+    await connection.call("close_session", session=session["session"])
+    return Xids(session, timeout_seconds)
+
+
 def batch_template(connection, call_name, count, fields):
     """Returns the template of a list of requests, which is rendered with a result of Xids.reserve."""
     requests = Items(count, lambda index: fields | {"xid": Variable(lambda xid: xid(index))})
@@ -41,7 +48,7 @@ def batch_template(connection, call_name, count, fields):
 async def repeat_for_new_xids(target, count, fields_by_call):
     """Keeps making the calls, each time for `count` new transactions whose deadline is a day away."""
     async with target.connect() as connection:
-        xids = Xids(await open_or_raise(connection, "session"), DAY_SECONDS)
+        xids = await lasting_xids(connection, DAY_SECONDS)
         templates = {name: batch_template(connection, name, count, fields) for name, fields in fields_by_call.items()}
         while not target.is_over.is_set() and not connection.is_closed():
             xid = xids.reserve(count)
@@ -84,7 +91,7 @@ async def hoard_sessions_and_leases(target):
 async def prepare_waits(target, is_one_transaction):
     """Prepares the transactions of 1,000 commits, and returns the request that waits an hour for their branches."""
     async with target.connect() as connection:
-        reserved = Xids(await open_or_raise(connection, "session"), 60).reserve(1000)
+        reserved = (await lasting_xids(connection, 60)).reserve(1000)
         xid = (lambda _: reserved(0)) if is_one_transaction else reserved
         votes = batch_template(connection, "votes", 1 if is_one_transaction else 1000, VOTE)
         target.count(await connection.send(target.calls["votes"], render(votes, xid)))
