@@ -157,7 +157,7 @@ class Setup(ConformanceTest):
 class DoctorCpp(ConformanceTest):
     def test_documented_privileges_suffice(self):
         def scenario(server):
-            url = Database(servers().databases[server]).url
+            url = Database(servers().database(server)).url
             output_of(VOW, "doctor", "--fix", "--db", url, exit_codes=(0, 2))
 
             # Some settings of the tests' servers cause warnings.

@@ -34,7 +34,7 @@ class FullPooler(ContainmentTest):
     def setUp(self):
         self.bank = self.new_bank()
         self.addCleanup(self.bank.abandon)
-        self.server = servers().databases["postgres"]
+        self.server = servers().database("postgres")
         self.database = Database(Pooler(self.bank.sandbox, self.server, POOL_SIZE))
 
     def test_phase_two_passes_the_waiters(self):

@@ -103,7 +103,7 @@ class NotAbandonedPython(ContainmentTest):
 
     def test_normal_exit_leaves_no_finding(self):
         def scenario(bank, witness):
-            server = servers().databases["postgres"]
+            server = servers().database("postgres")
             environment = inherited_environment() | {"VOW_ENDPOINTS": bank.cluster.addresses(self.sdk.listener)}
             bank.sandbox.run("script", [self.sdk.command[0], "-c", SCRIPT, Database(server).url], environment=environment)
 

@@ -125,7 +125,7 @@ class Agents(StatelessTest):
         for own, other in (("postgres", "mysql"), ("mysql", "postgres")):
             bank = self.new_bank(f".{own}")
             service = bank.add(self.sdk, own)
-            database = Database(servers().databases[other])
+            database = Database(servers().database(other))
             program = Program(bank.sandbox, self.sdk, bank.cluster, database, {"BANK_NAME": service.name})
             self.assert_not_registered(Branch(bank, service), program)
 
