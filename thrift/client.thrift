@@ -761,6 +761,11 @@ struct ReconcileRequest {
   11: optional OutboxReport outbox,
   /** True if the scan lists only `xa` branches. It then clears no finding about other branches. */
   12: optional bool is_agent,
+  /**
+   * For an agent: true if its database shows no commit of the resource. If the resource's service sends no `table_id`,
+   * the database may then be another one, and the scan clears no finding.
+   */
+  13: optional bool lacks_commits,
 }
 
 /** Operation that a participant must perform on a branch that it has found. Clients treat unknown values as `keep`. */

@@ -211,6 +211,8 @@ struct RememberedResource {
   4: bool active,
   /** An agent has scanned it with this ID or an earlier one, so the record stays while it is not active. */
   5: bool pinned,
+  /** The latest scan of a service had no table ID, so only commits identify its database. */
+  6: bool known_by_commits,
 }
 
 /** Version 2. */

@@ -44,6 +44,11 @@ void record_health(ScanReport& report, const wire::ReconcileRequest& scan, std::
   if (scan.is_agent) report.is_pinned = true;
 }
 
+// Returns true if the scan is an agent's, and nothing shows that its database is that of the resource's service.
+bool is_unproven(const ScanReport& report, const wire::ReconcileRequest& scan) {
+  return scan.is_agent && scan.lacks_commits && report.is_known_by_commits;
+}
+
 // A failed scan keeps the last known state. A service's successful one without an outbox shows that the table is gone.
 void record_outbox(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
   if (scan.__isset.outbox) {
@@ -79,14 +84,20 @@ bool meets_need(const ScanNeed& need, const wire::ReconcileRequest& scan,
 // Replaces the findings with those of a complete scan.
 void finish_scan(ScanReport& report, const wire::ReconcileRequest& scan, ScanReport::Groups&& seen,
                  std::uint64_t now_ms) {
+  if (!scan.is_agent) report.is_known_by_commits = scan.table_id == 0;
+  const bool is_conclusive = !is_unproven(report, scan);
+  report.unproven_agent = is_conclusive ? std::string() : scan.process;
+
   // An agent lists no barrier rows, so it cannot know whether they are still stuck.
-  std::erase_if(report.stuck, [&](const auto& group) { return !scan.is_agent || !group.first.is_barrier; });
+  std::erase_if(report.stuck, [&](const auto& group) {
+    return is_conclusive && (!scan.is_agent || !group.first.is_barrier);
+  });
   merge_partial_scan(report, std::move(seen));
   report.error = scan.error;
   report.scanned_at_ms = now_ms;
   report.is_stalled = false;
 
-  if (report.pending.meets_need) {
+  if (is_conclusive && report.pending.meets_need) {
     report.need.reset();
     report.is_abandoned = false;
   }
@@ -101,9 +112,10 @@ void update_presence(ScanReport& report, bool is_served, std::uint64_t now_ms) {
     report.unserved_at_ms = now_ms;
   }
 
-  report.is_abandoned =
-      !is_served && report.need &&
-      now_ms >= std::max(report.need->at_ms, *report.unserved_at_ms) + ScanReports::abandoned_after_ms;
+  const bool is_unattended = !is_served || !report.unproven_agent.empty();
+  report.is_abandoned = is_unattended && report.need &&
+                        now_ms >= std::max(report.need->at_ms, report.unserved_at_ms.value_or(0)) +
+                                      ScanReports::abandoned_after_ms;
 }
 
 // Returns a lower number for a report that is more urgent.
@@ -140,6 +152,7 @@ void ScanReports::inherit(const machine::RememberedResource& resource, const Sca
   ScanReport& report = add(resource.name, resource.principal, need.at_ms);
   report.table_id = resource.table_id;
   report.is_pinned = resource.is_pinned;
+  report.is_known_by_commits = resource.is_known_by_commits;
   report.is_active = resource.is_active;
   if (resource.is_active && !VOW_INJECTED_BUG(new_leader_needs_no_scan)) report.need = need;
 }
@@ -271,7 +284,8 @@ std::vector<machine::Command> ScanReports::changes_to(const machine::RememberedR
                                              .principal = report.principal,
                                              .table_id = report.table_id,
                                              .is_active = report.is_active,
-                                             .is_pinned = report.is_pinned};
+                                             .is_pinned = report.is_pinned,
+                                             .is_known_by_commits = report.is_known_by_commits};
     const auto known = replicated.find(resource);
     if (known == replicated.end() || known->second != wanted) changes.emplace_back(wanted);
   }

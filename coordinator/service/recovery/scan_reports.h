@@ -100,8 +100,11 @@ struct ScanReport {
     std::string process;
     std::uint64_t at_ms = 0;
   } writes;
-  std::int64_t table_id = 0;  // the latest valid one
-  bool is_pinned = false;     // an agent has reported a table ID, so the report never expires
+  std::int64_t table_id = 0;         // the latest valid one
+  bool is_pinned = false;            // an agent has reported a table ID, so the report never expires
+  bool is_known_by_commits = false;  // its service sends no table ID
+  // The agent of the latest scan, if nothing shows that its database is the service's.
+  std::string unproven_agent;
   // A scan whose table ID was missing or differed from the one before.
   struct TableChange {
     std::string process;

@@ -148,6 +148,17 @@ void add_abandoned_resource(const std::string& resource, const ScanNeed& need, s
       .__set_resource(resource);
 }
 
+void add_unproven_agent(const std::string& resource, const std::string& agent, Findings& findings) {
+  add_finding(
+      findings, "resource_abandoned", Severity::critical,
+      fmt::format(
+          "{} may have prepared branches that keep rows locked: its service is gone, and the database "
+          "of the agent {} has no commit of that service, so it may be another one.",
+          resource, agent),
+      "Compare the URL in the agent's file with that of the service, or start the service again.")
+      .__set_resource(resource);
+}
+
 // This is only a warning, because the agent does not serve the resource.
 void add_misplaced_agent(const std::string& resource, const std::string& agent, Findings& findings) {
   add_finding(
@@ -227,7 +238,11 @@ void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& finding
   for (const auto& [resource, report] : leader.scan_reports().worst(max_findings + 1)) {
     for (const auto& [cause, group] : report->stuck)
       findings.push_back(stuck_finding(*resource, *report, group, now_ms));
-    if (report->is_abandoned) add_abandoned_resource(*resource, *report->need, now_ms, findings);
+    if (report->is_abandoned && report->unserved_at_ms) {
+      add_abandoned_resource(*resource, *report->need, now_ms, findings);
+    } else if (report->is_abandoned) {
+      add_unproven_agent(*resource, report->unproven_agent, findings);
+    }
     if (report->is_failing()) findings.push_back(failing_scan_finding(*resource, *report, now_ms));
     if (!report->writes.error.empty()) add_failing_writes(*resource, *report, findings);
     if (report->table_change) add_table_change(*resource, *report->table_change, now_ms, findings);

@@ -48,7 +48,8 @@ void map_fields(auto& codec, Is<txn::ForceOutcome> auto& v) {
 void map_fields(auto& codec, Is<FinishRecovery> auto& v) { schema::FinishRecovery(codec, v.timestamp_ms); }
 void map_fields(auto& codec, Is<RecordBackup> auto& v) { schema::RecordBackup(codec, v.timestamp_ms); }
 void map_fields(auto& codec, Is<RememberedResource> auto& v) {
-  schema::RememberedResource(codec, v.name, v.principal, v.table_id, v.is_active, v.is_pinned);
+  schema::RememberedResource(codec, v.name, v.principal, v.table_id, v.is_active, v.is_pinned,
+                             v.is_known_by_commits);
 }
 void map_fields(auto& codec, Is<ForgetResource> auto& v) { schema::ForgetResource(codec, v.name); }
 void map_fields(auto& codec, Is<RestoreInfo> auto& v) {

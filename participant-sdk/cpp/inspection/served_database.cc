@@ -40,13 +40,12 @@ class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
  private:
   [[nodiscard]] Condition condition() const override;
   [[nodiscard]] bool is_served_in(std::uint32_t cluster_id) const override;
+  [[nodiscard]] bool has_commits(std::uint32_t cluster_id) override { return store_.has_commits(cluster_id); }
   void on_scan(std::uint32_t cluster_id, std::int64_t table_id,
                const rpc::CallResult<wire::ReconcileResponse>& response) override;
   void finish(const wire::Command& command, const preparation& id) override;
 
   void finish_missing(const wire::Command& command, const preparation& id, std::uint32_t cluster_id);
-  // Returns the error for a missing branch that may be prepared in another database.
-  [[nodiscard]] error unproven_database(const preparation& id, const std::string& consequence) const;
 
   void check_database();
   // Checks the settings and creates the tables. Returns the table ID.
@@ -165,33 +164,26 @@ void AgentDatabase::finish(const wire::Command& command, const preparation& id) 
 // service without actions sends no table ID.
 void AgentDatabase::finish_missing(const wire::Command& command, const preparation& id,
                                    std::uint32_t cluster_id) {
-  // In the wrong database, a branch looks rolled back. So require that the voter has checked the registration,
-  // or that a branch of the resource has committed here.
-  if (command.action == wire::Action::rollback) {
-    if (!command.is_stateless && !store_.has_committed_marker(cluster_id)) {
-      throw unproven_database(id, "its rollback cannot be confirmed");
-    }
-    adapter_->rollback_prepared(id);
-    return;
+  // A branch that is prepared elsewhere looks rolled back or lost. So require that a branch of the resource has
+  // committed here, or for a rollback, that the voter has checked the registration.
+  const bool commits = command.action == wire::Action::commit;
+  const bool has_checked_registration = command.is_stateless && !commits;
+  if (!has_checked_registration && !store_.has_commits(cluster_id)) {
+    throw error(
+        {.code = "VOW-5170",
+         .message =
+             fmt::format("{} is not prepared in {}, which has no commit of {}: {}", id.name(), url_, name_,
+                         commits ? "it is elsewhere, or lost" : "its rollback cannot be confirmed"),
+         .remedy = "compare the agent's url for this resource with the service's, or start the service",
+         .xid = id.xid,
+         .outcome = outcome::unknown});
   }
 
-  // Only its own marker confirms a commit. But a branch that is prepared elsewhere looks lost.
-  try {
+  if (commits) {
     adapter_->commit_prepared(id);
-  } catch (const error& cause) {
-    if (cause.code() != sdk::branch_lost.code() || store_.has_committed_marker(cluster_id)) throw;
-    throw unproven_database(id, fmt::format("it is elsewhere, or lost ({})", cause.code()));
+  } else {
+    adapter_->rollback_prepared(id);
   }
-}
-
-error AgentDatabase::unproven_database(const preparation& id, const std::string& consequence) const {
-  return error(
-      {.code = "VOW-5170",
-       .message = fmt::format("{} is not prepared in {}, which has no recent commit of {}: {}", id.name(),
-                              url_, name_, consequence),
-       .remedy = "compare the agent's url for this resource with the service's, or start the service",
-       .xid = id.xid,
-       .outcome = outcome::unknown});
 }
 
 // Scans

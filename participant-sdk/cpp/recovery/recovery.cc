@@ -208,6 +208,14 @@ void Recovery::scan(const Resource& resource, State& state) {
   }
   if (has_table && resource.has_actions) state.table_id = store->table_id();
 
+  if (resource.agent != nullptr) {
+    state.clusters_with_commits.clear();
+    for (const CoordinatorSession& session : clusters_.sessions()) {
+      const std::uint32_t cluster_id = session.cluster_id();
+      if (resource.agent->has_commits(cluster_id)) state.clusters_with_commits.insert(cluster_id);
+    }
+  }
+
   Found found;
   auto errors = std::exchange(state.branch_errors, {});
   for (const auto& [id, listed_age] : listed) {
@@ -338,7 +346,10 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
   request.error = state.scan_error.substr(0, max_reported_error_bytes);
   request.write_error = reported_text(resource.agent != nullptr ? resource.agent->condition().write_error
                                                                 : resource.db.write_error());
-  if (resource.agent != nullptr) request.__set_is_agent(true);
+  if (resource.agent != nullptr) {
+    request.__set_is_agent(true);
+    request.__set_lacks_commits(!state.clusters_with_commits.contains(session.cluster_id()));
+  }
   request.table_id = is_scan ? state.table_id : 0;
   request.min_age_ms = is_scan ? options.recovery_age.count() : 0;
   request.interval_ms = options.recovery_interval.count();

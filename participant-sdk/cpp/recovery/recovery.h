@@ -2,6 +2,8 @@
 // While a coordinator is reachable, recovery alone finishes every branch; the other paths are only faster.
 #pragma once
 
+#include <set>
+
 #include "participant-sdk/cpp/branch/phase_two.h"
 
 namespace vow::sdk {
@@ -25,6 +27,7 @@ class Recovery {
   struct State {
     std::string scan_error;
     std::int64_t table_id = 0;
+    std::set<std::uint32_t> clusters_with_commits;  // only for an agent
     std::optional<record::store::outbox_summary> outbox;
     std::map<std::string, std::string> branch_errors;  // by name
     std::size_t found = 0;                             // see scan_all()

@@ -3,6 +3,7 @@ import re
 
 from agent import Agent
 from agents.fixture import AgentTest, create_tables, shared
+from conformance.branches import post
 from conformance.fixture import nightly
 from conformance.program import Database
 from processes import ROOT, wait_until
@@ -59,7 +60,6 @@ class WrongDatabase(AgentTest):
             agent = Agent(self.sandbox, self.cluster, {orders.name: wrong.url})
             agent.wait_until_serving()
 
-            # The commit comes first, because the row of its probe must not count as evidence.
             committed = self.prepare(orders).vote_as_service().commit()
             self.wait_for_log(agent, "VOW-5170", committed.name, wrong.url)
             rolled_back = self.prepare(orders).vote_as_service().roll_back()
@@ -68,6 +68,25 @@ class WrongDatabase(AgentTest):
             self.assertEqual(agent.total("vow_agent_commits_total") + agent.total("vow_agent_rollbacks_total"), 0)
             self.assertTrue(committed.is_prepared() and rolled_back.is_prepared())
             agent.process.kill()  # On MySQL, its scans would list the branches of the next round.
+
+    def test_first_agent_on_the_wrong_database_does_not_hide_a_dead_service(self):
+        orders, wrong = Database(shared(Postgres)), Database(shared(Postgres))
+        create_tables(orders)
+        misplaced = Agent(self.sandbox, self.cluster, {orders.name: wrong.url})
+        misplaced.wait_until_serving()
+
+        # A service scans, prepares a branch, and dies before its vote.
+        post(self.cluster, "/v1/sessions", process="service", resources=[{"resource": orders.name}])
+        post(self.cluster, "/v1/reconcile", resource=orders.name, process="service")
+        branch = self.prepare(orders)
+        wait_until("the resource is abandoned", lambda: "resource_abandoned" in self.finding_kinds(), 60, interval=0.5)
+        self.assertIn("has no commit", self.cluster.vow("status", exit_codes=(1, 2)))
+
+        misplaced.process.kill()
+        wait_until("the resource is retired",
+                   lambda: self.cluster.vow("participants", "retire", orders.name, "--reason=wrong"), interval=0.5)
+        self.agent(orders)
+        wait_until("the branch is rolled back", lambda: not branch.is_prepared())
 
     def test_probe_fails_in_a_database_without_the_registration(self):
         database = Database(shared(Postgres))

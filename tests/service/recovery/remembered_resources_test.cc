@@ -279,6 +279,34 @@ TEST_F(RememberedResourcesTest, TableIdOfAnAgentStaysUntilItIsRetired) {
   EXPECT_FALSE(send_scan(agent_scan(8)).wrong_database);
 }
 
+TEST_F(RememberedResourcesTest, AgentWithoutCommitsDoesNotSpeakForAServiceWithoutATableId) {
+  send_scan(service_scan());
+  abandon();
+  node.restart_as_leader();
+  node.advance(outage_ms);
+
+  ReconcileRequest unproven = agent_scan(7);
+  unproven.scan.__set_lacks_commits(true);
+  serve();
+  EXPECT_FALSE(send_scan(unproven).wrong_database);
+  EXPECT_TRUE(is_abandoned());
+  EXPECT_THAT(findings(), Contains(HasSubstr("the agent agent/7 has no commit")));
+
+  send_scan(agent_scan(7));
+  EXPECT_FALSE(is_abandoned());
+}
+
+TEST_F(RememberedResourcesTest, AgentNeedsNoCommitsIfTheServiceHasSentATableId) {
+  send_scan(service_scan({}, 7));
+  abandon();
+
+  ReconcileRequest scan = agent_scan(7);
+  scan.scan.__set_lacks_commits(true);
+  serve();
+  send_scan(scan);
+  EXPECT_FALSE(is_abandoned());
+}
+
 TEST_F(RememberedResourcesTest, ServiceOverridesTheTableIdOfAnAgent) {
   send_scan(agent_scan(7));
   send_scan(service_scan({}, 8));

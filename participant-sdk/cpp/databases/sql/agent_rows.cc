@@ -57,14 +57,15 @@ bool Store::update_table_id_row(std::int64_t id) {
 }
 
 // A row with the nonce 0 is only the trace of a probe.
-bool Store::has_committed_marker(std::uint32_t cluster_id) {
-  bool has_marker = false;
-  if_table_exists(marker_schema, [&](const RunFunction& run, const std::string& name) {
-    const query_result found = run(fmt::format("select 1 from {} where scope = {} and nonce <> 0 limit 1",
-                                               name, scope_of(cluster_id, resource_)));
-    has_marker = !found.rows.empty();
-  });
-  return has_marker;
+bool Store::has_commits(std::uint32_t cluster_id) {
+  const std::string lookup = fmt::format(
+      "(select 1 from {0} where scope = {2} and nonce <> 0 limit 1) union all "
+      "(select 1 from {1} where scope = {2} limit 1)",
+      table(marker_schema), table(expiry_schema), scope_of(cluster_id, resource_));
+
+  bool is_found = false;
+  with_table("reading vow_xa", [&](const RunFunction& run) { is_found = !run(lookup).rows.empty(); });
+  return is_found;
 }
 
 }  // namespace vow::sql
