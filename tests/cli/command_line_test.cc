@@ -115,7 +115,7 @@ TEST(CommandLine, UsageErrorsAreJsonOnRequest) {
 }
 
 TEST(CommandLine, ReportsMissingAndInvalidArguments) {
-  EXPECT_THAT(run_vow({}).err, HasSubstr("Available subcommands: serve, relay, tx"));
+  EXPECT_THAT(run_vow({}).err, HasSubstr("Available subcommands: serve, agent, tx"));
   EXPECT_THAT(run_vow({"tx", "show"}).err, HasSubstr("xid is required"));
   EXPECT_THAT(run_vow({"version", "-o", "xml"}).err, HasSubstr("table or json, not 'xml'"));
   EXPECT_THAT(run_vow({"tx", "list", "--endpoints", "no where"}).err,
@@ -297,7 +297,7 @@ TEST(Completion, ListsSubcommandsAndFlags) {
   const std::string script = run_vow({"completion", "bash"}).out;
   EXPECT_THAT(script,
               AllOf(HasSubstr("'tx') words='list show watch retry rollback force-branch"),
-                    HasSubstr("'outbox') words='list drop"), HasSubstr("'relay') words='"),
+                    HasSubstr("'outbox') words='list drop"), HasSubstr("'agent') words='"),
                     HasSubstr("'cluster add') words='"), HasSubstr("complete -o default -F _vow vow")));
   EXPECT_THAT(run_vow({"completion", "zsh"}).out, StartsWith("#compdef vow\n"));
   EXPECT_THAT(run_vow({"completion", "fish"}).err, HasSubstr("bash or zsh"));

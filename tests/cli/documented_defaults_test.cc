@@ -35,6 +35,7 @@ DefaultValues sdk_defaults() {
   return {
       {"client_options::workers", vow::client_options().workers},
       {"client_options::call_timeout", ms(vow::client_options().call_timeout)},
+      {"client_options::coordinator_timeout", ms(vow::client_options().coordinator_timeout)},
       {"client_options::recovery_interval", ms(vow::client_options().recovery_interval)},
       {"client_options::recovery_age", ms(vow::client_options().recovery_age)},
       {"client_options::lease_ttl", ms(vow::client_options().lease_ttl)},

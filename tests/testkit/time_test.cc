@@ -63,13 +63,16 @@ TEST_F(TimeTest, ExpiresTransactionInCoordinator) {
 }
 
 TEST_F(TimeTest, RollsBackTransactionOfCrashedCaller) {
-  client client(cluster_.options());
-  FakeResource stock(client, "stock-db", store_);
+  client service(cluster_.options("service"));
+  client client(cluster_.options("caller"));
+  FakeResource stock(service, "stock-db", store_);
   cluster_.crash_before(step::commit);
   std::string xid;
   const auto work = [&](tx& txn) {
     xid = txn.xid();
-    stock.enlist(txn).add("thing", -1);
+    vow::call call = txn.call();
+    const auto take = [&](tx& part) { stock.enlist(part).add("thing", -1); };
+    call.complete(service.serve("take", call.headers(), take).headers);
   };
   EXPECT_THROW(client.run("take", {.timeout = 1h}, work), crashed);
 

@@ -154,7 +154,8 @@ TEST(RoleAnnotations, FollowTheKindOfCall) {
         << name;
     const bool changes_cluster = is_admin_action && !method.path.starts_with("/v1/transactions") &&
                                  !method.path.starts_with("/v1/sagas") &&
-                                 !method.path.starts_with("/v1/locks");
+                                 !method.path.starts_with("/v1/locks") &&
+                                 !method.path.starts_with("/v1/resources");
     EXPECT_EQ(method.roles == bit(Role::admin), changes_cluster || name == "force_outcome") << name;
     if (method.verb.empty() && !method.is_public) {
       const std::string_view single = name == "enlistments" ? "enlist" : name.substr(0, name.size() - 1);

@@ -30,7 +30,8 @@ const std::map<std::string, Example>& examples() {
       {"GET " + x, {transaction(), ""}},
       {"POST " + x + "/votes",
        {transaction("/votes"),
-        R"({"branch":"a","nonce":1,"resource":"db","vote_kind":"prepared","session":2,"enlistment":3})"}},
+        R"({"branch":"a","nonce":1,"resource":"db","vote_kind":"prepared","session":2,"enlistment":3,)"
+        R"("needs_instance":true})"}},
       {"POST " + x + "/enlistments",
        {transaction("/enlistments"), R"({"branch":"a","resource":"db","session":2,"enlistment":3})"}},
       {"POST " + x + "/commit",
@@ -80,7 +81,7 @@ const std::map<std::string, Example>& examples() {
        {"/v1/sessions",
         R"({"process":"p","resources":[{"resource":"db","weight":2},{"resource":"b"}],"steps":["b/c"],"sagas":["t"],)"
         R"("participant":{"application":"shop","connection_id":"3","resources":["db"]},)"
-        R"("known_epoch":{"incarnation":1,"term":1,"epoch":1}})"}},
+        R"("is_agent":false,"known_epoch":{"incarnation":1,"term":1,"epoch":1}})"}},
       {"DELETE /v1/sessions/{session}", {"/v1/sessions/1", ""}},
       {"POST /v1/sessions/{session}/poll",
        {"/v1/sessions/1/poll", R"({"max_commands":1,"wait_ms":1,"drained":true})"}},
@@ -96,6 +97,7 @@ const std::map<std::string, Example>& examples() {
        {"/v1/reconcile",
         R"({"resource":"r","process":"p","branches":[{"name":"n","state":"in_use","age_ms":1}],)"
         R"("page":1,"has_more":true,"error":"e","min_age_ms":1,"interval_ms":1,"write_error":"w","table_id":-1,)"
+        R"("is_agent":true,"lacks_commits":true,)"
         R"("outbox":{"messages":2,"oldest_ms":1,"blocked":1,"blocked_id":"i","blocked_topic":"t","error":"e"}})"}},
       {"GET /v1/history",
        {"/v1/history?id=" + xid +
