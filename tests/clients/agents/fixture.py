@@ -7,7 +7,7 @@ import unittest
 from agent import Agent
 from conformance.branches import base32, finish_manually, new_xid, post, scope, xa_id
 from processes import suite_scope, wait_until
-from servers import VOW, Cluster, Sandbox, output_of
+from servers import SERVICE, VOW, Cluster, Sandbox, output_of
 
 TIMEOUT_S = 120
 BRANCH, NONCE = "00000000a1", 7
@@ -36,7 +36,7 @@ class Branch:
         key = f"{scope(fields >> 168, database.name)}, {deadline}, '{self.xid}', '{BRANCH}'"
         marker = f"INSERT INTO vow_xa VALUES ({key}, {NONCE}, 0)"
         if database.server.name == "postgres":
-            database.query(f"BEGIN; {prologue} {marker}; PREPARE TRANSACTION '{self.name}'")
+            database.query(f"BEGIN; SET LOCAL ROLE {SERVICE}; {prologue} {marker}; PREPARE TRANSACTION '{self.name}'")
         else:
             xa = xa_id(self.name)
             database.query(f"XA START {xa}; {marker}; XA END {xa}; XA PREPARE {xa}")

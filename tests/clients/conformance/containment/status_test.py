@@ -94,7 +94,7 @@ class NotAbandonedPython(ContainmentTest):
             branch.roll_back()
             branch.finish_manually("ROLLBACK")
             bank.cluster.vow("participants", "retire", service.name, "--reason=the service is gone")
-            self.assertNotIn(service.name, abandoned_resources(bank))
+            wait_until("the finding has cleared", lambda: service.name not in abandoned_resources(bank), interval=0.3)
 
             wait_until("the witness has a session", witness.sessions)
             self.assert_only_witness_is_abandoned(bank, witness)
