@@ -98,6 +98,7 @@ class NotAbandonedPython(ContainmentTest):
 
             wait_until("the witness has a session", witness.sessions)
             self.assert_only_witness_is_abandoned(bank, witness)
+            service.start()  # The first leader may have died before it logged the end of the service's commit.
 
         self.on_servers(scenario, ["postgres"])
 
