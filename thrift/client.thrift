@@ -506,6 +506,11 @@ struct OpenSessionRequest {
   5: list<string> sagas = [] (count = "1000", check = "name", max = "64"),
   /** True if the process can only commit and roll back prepared `xa` branches. It receives no other commands. */
   6: optional bool is_agent,
+  /**
+   * Incarnations that the process knows to be superseded. A cluster of one of them rejects the request, and so never
+   * counts the process as an instance.
+   */
+  7: optional list<i32> superseded_incarnations (count = "1000"),
   /** Set if the process serves branches of registered transactions. */
   30: optional RegisteredParticipant participant,
 }

@@ -84,6 +84,7 @@ OpenSessionRequest to_open_request(const wire::OpenSessionRequest& request, cons
   OpenSessionRequest open{request.process, {}};
   if (context.caller && context.caller->grant) open.caller = context.caller;
   if (request.__isset.known_epoch) open.known_epoch = request.known_epoch;
+  open.superseded_incarnations = request.superseded_incarnations;
   open.is_agent = request.is_agent;
 
   for (const wire::ServedResource& item : request.resources)

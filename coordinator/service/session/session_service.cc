@@ -111,6 +111,10 @@ Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessio
   if (request.known_epoch) {
     if (auto error = check_history(*request.known_epoch, decisions)) return Failure{*std::move(error)};
   }
+  if (std::ranges::count(request.superseded_incarnations,
+                         static_cast<std::int32_t>(decisions.incarnation())) > 0)
+    return reject(Code::invalid,
+                  "this node belongs to the cluster from before a restore, and must be stopped permanently");
   if (auto error = check_limits(request)) return Failure{*std::move(error)};
 
   // Register the session under its local number, which is its index in this term.

@@ -67,6 +67,7 @@ struct OpenSessionRequest {
   std::vector<ServedResource> resources;   // empty if the client only initiates transactions
   std::shared_ptr<const Caller> caller{};  // null if authentication is disabled
   std::optional<wire::KnownEpoch> known_epoch{};
+  std::vector<std::int32_t> superseded_incarnations{};
   // For a participant in registered transactions, whose `resources` are routes (routes.h): its connection id,
   // or 0.
   std::optional<std::uint64_t> participant_id{};

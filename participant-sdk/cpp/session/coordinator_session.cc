@@ -398,6 +398,7 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   wire::OpenSessionRequest request;
   request.process = options_.process;
   if (options_.is_agent) request.__set_is_agent(true);
+  if (options_.is_agent) request.__set_superseded_incarnations({superseded_.begin(), superseded_.end()});
   if (known_epoch_) request.__set_known_epoch(*known_epoch_);
   {
     const std::lock_guard lock(mutex_);
@@ -547,6 +548,17 @@ void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
 
 void CoordinatorSession::end_session(Connection& connection) {
   send_reports(connection);  // the last chance on this session
+
+  // An agent's old session stays until close_replaced_sessions(), because the votes of stateless participants
+  // fail while a resource has no instance.
+  if (options_.is_agent) {
+    const std::lock_guard lock(mutex_);
+    if (reopen_ && !stopping_ && connection_.get() == &connection) {
+      leader_hint_ = connection.address;
+      return;
+    }
+  }
+
   const auto closed = close_session(connection, connection.session());
   if (!closed && closed.error().failure() != nullptr) {
     unresponsive_ = connection.address;

@@ -81,7 +81,8 @@ const std::map<std::string, Example>& examples() {
        {"/v1/sessions",
         R"({"process":"p","resources":[{"resource":"db","weight":2},{"resource":"b"}],"steps":["b/c"],"sagas":["t"],)"
         R"("participant":{"application":"shop","connection_id":"3","resources":["db"]},)"
-        R"("is_agent":false,"known_epoch":{"incarnation":1,"term":1,"epoch":1}})"}},
+        R"("is_agent":false,"superseded_incarnations":[7],)"
+        R"("known_epoch":{"incarnation":1,"term":1,"epoch":1}})"}},
       {"DELETE /v1/sessions/{session}", {"/v1/sessions/1", ""}},
       {"POST /v1/sessions/{session}/poll",
        {"/v1/sessions/1/poll", R"({"max_commands":1,"wait_ms":1,"drained":true})"}},

@@ -46,6 +46,22 @@ class Outages(AgentTest):
         agent.wait_until_serving()
         wait_until("its branches commit", lambda: all(branch.has_committed() for branch in stuck), interval=0.5)
 
+    def test_withdrawal_of_one_resource_never_leaves_another_unserved(self):
+        orders, stock = Database(shared(Postgres)), Database(shared(Postgres))
+        agent = self.agent(orders, stock)
+
+        def serves_orders():
+            announced = agent.announced_resources()
+            self.assertIn(stock.name, announced)
+            return orders.name in announced
+
+        # Each change replaces the agent's session.
+        for _ in range(3):
+            orders.query("UPDATE vow_branch SET nonce = nonce + 1 WHERE branch = 'id'")
+            wait_until("the resource is withdrawn", lambda: not serves_orders(), interval=0)
+            orders.query("UPDATE vow_branch SET nonce = nonce - 1 WHERE branch = 'id'")
+            wait_until("the resource is served again", serves_orders, interval=0)
+
     def test_branches_are_finished_although_a_table_lock_blocks_the_start(self):
         database = Database(shared(Postgres))
         create_tables(database)

@@ -71,6 +71,17 @@ class RestoreTest : public SagaServiceTest {
   static constexpr txn::Response lost{Verdict::forgotten, txn::Reason::history_lost};
 };
 
+TEST_F(RestoreTest, SupersededClusterRejectsASessionThatKnowsIt) {
+  const auto incarnation = static_cast<std::int32_t>(coordinator().machine().decisions().incarnation());
+  OpenSessionRequest request{"agent", {{"a"}}};
+
+  request.superseded_incarnations = {incarnation};
+  EXPECT_FALSE(coordinator().sessions().open_session(request).ok());
+
+  request.superseded_incarnations = {incarnation ^ 1};
+  EXPECT_TRUE(coordinator().sessions().open_session(request).ok());
+}
+
 TEST_F(RestoreTest, CopyOfStoppedNodeNeverRollsBackLaterCommits) {
   const storage::MemoryLogStore copy = node.log();
   std::vector<txn::Xid> committed;
