@@ -1,5 +1,6 @@
 import asyncio
 import contextlib
+from concurrent import futures
 
 from asgiref.sync import async_to_sync, sync_to_async
 from django.core.exceptions import SynchronousOnlyOperation
@@ -324,6 +325,18 @@ class SnapshotTest(TransactionTestCase):
                 return await asyncio.gather(sync_to_async(balances, thread_sensitive=False)(), Entry.objects.acount())
 
         self.assertEqual(async_to_sync(report)(), [[100, 100], 1])
+
+    def test_cursor_does_not_close_during_the_statement_of_another_thread(self):
+        def close_meanwhile(execute, *arguments):
+            closing = threads.submit(cursor.close)
+            self.assertFalse(futures.wait([closing], timeout=0.2).done)
+            return execute(*arguments)
+
+        with self.snapshot(), vow.ContextExecutor(1) as threads:
+            cursor = connection.cursor()
+            cursor.execute("select 1")
+            with connection.execute_wrapper(close_meanwhile):
+                self.assertEqual(balances(), [100, 100])
 
     def test_lazy_queries_fail_after_the_block(self):
         with self.snapshot():

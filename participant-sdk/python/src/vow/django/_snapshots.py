@@ -51,12 +51,23 @@ class _Adapter(DjangoAdapter):
         wrapper.on_commit = self._on_commit
         close = wrapper.close
         wrapper.close = lambda: None  # for close_old_connections()
+
+        wrapper.make_cursor = functools.partial(_make_cursor, wrapper.make_cursor)
+        wrapper.make_debug_cursor = functools.partial(_make_cursor, wrapper.make_debug_cursor)
         return Loan(wrapper.connection, lambda _: close(), notes={}, dbapi_connection=wrapper)
 
     def _on_commit(self, func: Callable[[], object], robust: bool = False) -> None:
         """Passes the function to the thread's own wrapper, because that of the snapshot never commits."""
         with without_transaction():
             connections[self._alias].on_commit(func, robust)
+
+
+def _make_cursor(make: Callable[[Any], Any], driver_cursor: Any) -> Any:
+    """Returns a cursor whose close() waits for the statements of other threads, because it uses the connection."""
+    cursor = make(driver_cursor)
+    if reading := getattr(cursor.db, "vow_reading", None):
+        cursor.close = functools.partial(reading.run_if_usable, driver_cursor.close)
+    return cursor
 
 
 @functools.cache
