@@ -9,21 +9,17 @@ const maxRows = 100;
 const rateWindowMs = 5000;
 const findingLabels = {
   participant_down: "not served",
-  resource_abandoned: "abandoned",
-  agent_wrong_database: "agent on wrong database",
   resource_failing: "failing",
   resource_slow: "slow",
   hot_row: "contended",
   relay_missing: "no relay",
-  messages_blocked: "messages blocked",
-  messages_delayed: "messages delayed",
 };
 
 const findingFor = ({ resource }) => store.status.findings.find((finding) => finding.resource === resource);
 
 function health(resource) {
   const finding = findingFor(resource);
-  if (finding) return tag(findingLabels[finding.kind] ?? "needs attention", severity(finding));
+  if (finding) return tag(findingLabels[finding.kind] ?? finding.kind.replaceAll("_", " "), severity(finding));
   if (resource.instances === (resource.needs_service ? resource.agents : 0)) return "not served";
   return resource.failing > 0 ? "retrying" : "healthy";
 }
