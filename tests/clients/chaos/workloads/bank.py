@@ -9,11 +9,14 @@ from chaos.lock_time import lock_time, longest_prepared
 from chaos.nemesis import inject_faults
 from chaos.system import System, describe
 from conformance.program import ACCOUNTS, Database, Program
+from conformance.sdks import PYTHON, STATELESS_SDKS
 from conformance.transfers import Transfer
 
 # The branches of a dead process keep their rows locked for a while. With few accounts, that would stop the load.
 ALL_ACCOUNTS = 1000
 HOT_ACCOUNTS = 4
+
+STATELESS_TIMEOUT_MS = 10_000
 
 
 class Bank:
@@ -35,6 +38,8 @@ class Bank:
         placements = self._place(options.sdks, list(system.servers.values()))
         if len(placements) == 1:
             placements *= 2
+        if options.agents and PYTHON in options.sdks:
+            placements += self._place(STATELESS_SDKS, system.agent_servers())
         for sdk, server in placements:
             database = Database(server)
             add_accounts(database)
@@ -50,7 +55,8 @@ class Bank:
         account = choose_account(chooser)
         fails = chooser.random() < 0.1
 
-        if chooser.random() < self.saga_share:
+        serves_steps = not any(service.sdk.is_stateless for service in services)
+        if chooser.random() < self.saga_share and serves_steps:
             transfer = Transfer(services, ["saga"] * len(services), account)
             kind = chooser.choice(("saga", "saga_as_code"))
             send = functools.partial(self._run_saga, is_code=kind == "saga_as_code")
@@ -134,9 +140,13 @@ def choose_account(chooser, hot_share=0.1):
 
 
 def choose_timeout_ms(transfer, chooser):
-    """Returns a timeout that is too long to hide a hang, unless an abandoned branch would lock a whole SQLite file."""
+    """Returns a timeout that is too long to hide a hang, unless only the deadline would release an abandoned branch."""
     databases = [service.database.server.name for service in transfer.programs]
-    return 4000 if ("sqlite", "xa") in zip(databases, transfer.modes) else chooser.randint(30_000, 60_000)
+    if ("sqlite", "xa") in zip(databases, transfer.modes):  # It locks the whole file.
+        return 4000
+    if transfer.programs[0].sdk.is_stateless:  # No session tells the leader that the initiator has died.
+        return STATELESS_TIMEOUT_MS
+    return chooser.randint(30_000, 60_000)
 
 
 def run_transaction(transfer, fails, timeout_ms):

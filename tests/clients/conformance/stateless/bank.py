@@ -21,8 +21,8 @@ class Participant:
     database_url: str
 
 
-PARTICIPANT = Participant(Coordinator(os.environ["VOW_ENDPOINTS"].split(",")), os.environ["BANK_NAME"],
-                          os.environ["BANK_DATABASE"])
+COORDINATOR = Coordinator(os.environ["VOW_ENDPOINTS"].split(","), os.environ.get("VOW_CA_FILE"), os.environ.get("VOW_TOKEN"))
+PARTICIPANT = Participant(COORDINATOR, os.environ["BANK_NAME"], os.environ["BANK_DATABASE"])
 
 
 def ignoring_errors(is_ignoring):

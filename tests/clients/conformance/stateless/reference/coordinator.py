@@ -1,6 +1,7 @@
 """Requests to the coordinator: the choice of a route, repetitions, and the rule for outages."""
 import http.client
 import json
+import ssl
 import threading
 import time
 
@@ -31,8 +32,11 @@ def _interpret(status, body):
 
 
 class Coordinator:
-    def __init__(self, endpoints):
-        self._routes = [(endpoint, headers) for headers in ({"Vow-Member": "self"}, {}) for endpoint in endpoints]
+    def __init__(self, endpoints, ca_file=None, token=None):
+        credentials = {"Authorization": f"Bearer {token}"} if token else {}
+        self._routes = [(endpoint, credentials | member)
+                        for member in ({"Vow-Member": "self"}, {}) for endpoint in endpoints]
+        self._tls = ssl.create_default_context(cafile=ca_file) if ca_file else None
         self._lock = threading.Lock()
         self._position = 0  # of the route to try next
         self._down_since = self._last_failure = None
@@ -117,10 +121,14 @@ class Coordinator:
                 self._position = (position + 1) % len(self._routes)
             return None
 
-    @staticmethod
-    def _send(endpoint, headers, path, body):
+    def _connect(self, endpoint, timeout):
+        if self._tls:
+            return http.client.HTTPSConnection(endpoint, timeout=timeout, context=self._tls)
+        return http.client.HTTPConnection(endpoint, timeout=timeout)
+
+    def _send(self, endpoint, headers, path, body):
         timeout = CALL_TIMEOUT + (body or {}).get("wait_finished_ms", 0) / 1000
-        connection = http.client.HTTPConnection(endpoint, timeout=timeout)
+        connection = self._connect(endpoint, timeout)
         try:
             if body is None:
                 connection.request("GET", path, headers=headers)
