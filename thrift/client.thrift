@@ -206,6 +206,11 @@ struct Vote {
    * rolls the transaction back with `resource_unserved`.
    */
   8: optional bool needs_instance,
+  /**
+   * With `needs_instance`: the ID of the table vow_branch in the database of the branch. If the cluster knows the resource
+   * under another ID, the resource counts as unserved.
+   */
+  9: optional i64 table_id,
 }
 
 /** Registration of a branch that is shared by several calls and is prepared only at commit. */
@@ -764,7 +769,7 @@ struct ReconcileRequest {
   10: i64 table_id = 0 (min = "-1"),
   /** Set in the first page of a scan, if the database has an outbox. */
   11: optional OutboxReport outbox,
-  /** True if the scan lists only `xa` branches. It then clears no finding about other branches. */
+  /** True if the process can finish only `xa` branches. Its scan then changes no finding about other stuck branches. */
   12: optional bool is_agent,
   /**
    * For an agent: true if its database shows no commit of the resource. If the resource's service sends no `table_id`,
@@ -813,6 +818,11 @@ struct ReconcileResponse {
    * must not serve the resource.
    */
   4: optional bool wrong_database,
+  /**
+   * True if an agent has scanned the resource. A service then sends `table_id` in all later scans, even if it has no
+   * actions, so that the leader notices an agent in another database.
+   */
+  5: optional bool wants_table_id,
 }
 
 // Operators

@@ -205,14 +205,16 @@ struct RememberedResource {
   1: string name,
   /** The principal that is charged for the record; empty if authentication was disabled. */
   2: string principal,
-  /** The ID of its table vow_branch; 0 if no scan has reported one. */
+  /** The ID of its table vow_branch; 0 if no scan has reported one, and -1 if its service lacks the ID of its agent. */
   3: i64 table_id,
   /** It has been served, and may have prepared branches. */
   4: bool active,
-  /** An agent has scanned it with this ID or an earlier one, so the record stays while it is not active. */
+  /** An agent has scanned it with this ID or an earlier one, so the record stays until the resource is retired. */
   5: bool pinned,
   /** The latest scan of a service had no table ID, so only commits identify its database. */
   6: bool known_by_commits,
+  /** A service has reported a table ID. */
+  7: bool confirmed,
 }
 
 /** Version 2. */

@@ -161,7 +161,8 @@ Result<txn::Vote, std::string> from_wire(wire::Vote& from) {
                    .vote_kind = static_cast<txn::VoteKind>(from.vote_kind),
                    .session = to_session(from.session),
                    .enlistment = static_cast<std::uint64_t>(from.enlistment),
-                   .needs_instance = from.needs_instance};
+                   .needs_instance = from.needs_instance,
+                   .table_id = from.table_id};
 }
 
 Result<txn::Enlistment, std::string> from_wire(wire::Enlistment& from) {

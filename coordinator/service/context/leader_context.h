@@ -2,6 +2,7 @@
 // ledger, and access to the log.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -49,7 +50,8 @@ class LeaderContext {
   SessionOwners owners{ledger};
   RegisteredIndex registered_index;  // maintained by RegisteredService
   CommitPause pause{ledger, registered_index};
-  const HttpStepClient* http_steps = nullptr;  // for check_destinations()
+  const HttpStepClient* http_steps = nullptr;              // for check_destinations()
+  std::function<bool(const txn::Vote&)> rejects_database;  // set by RecoveryService
 
   // Returns a token that expires with the leader, for callbacks that may outlive it.
   [[nodiscard]] std::weak_ptr<void> lifetime() const { return lifetime_; }
@@ -69,8 +71,11 @@ class LeaderContext {
   }
   // Returns true if no process could finish the branch of this vote.
   [[nodiscard]] bool is_unserved(const txn::Vote& vote) const {
-    return vote.needs_instance && vote.vote_kind == txn::VoteKind::prepared &&
-           !delivery.is_served(vote.resource, vote.preparation);
+    if (!vote.needs_instance || vote.vote_kind != txn::VoteKind::prepared) return false;
+    if (!delivery.is_served(vote.resource, vote.preparation)) return true;
+
+    // A database keeps its registration after the resource has moved to another one.
+    return vote.table_id != 0 && rejects_database(vote);
   }
 
   // Returns the status of a registered xid. A deposed leader may apply entries of a later term before it is

@@ -28,7 +28,11 @@ void Delivery::enqueue(const txn::Instruction& instruction, std::uint64_t now_ms
 
   // Only a rollback tells whether its voter had a session, because a commit may be from an earlier term.
   if (instruction.action == txn::Action::rollback && instruction.session == txn::SessionNumber())
-    table_[table_.find(instruction.xid, instruction.preparation)].is_stateless = true;
+    mark_stateless(instruction.xid, instruction.preparation);
+}
+
+void Delivery::mark_stateless(const txn::Xid& xid, const WorkKey& key) {
+  table_[table_.find(xid, key)].is_stateless = true;
 }
 
 void Delivery::enqueue(const txn::Xid& xid, const WorkKey& key, txn::Action action,

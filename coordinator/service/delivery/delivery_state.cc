@@ -49,6 +49,11 @@ std::size_t DeliveryState::instance_count(const std::string& name) const {
   return number ? resources_[*number].instances.size() : 0;
 }
 
+std::size_t DeliveryState::agent_count(const std::string& name) const {
+  const auto number = resources_.find(name);
+  return number ? resources_[*number].agents : 0;
+}
+
 bool DeliveryState::is_served(const std::string& name, const WorkKey& key) const {
   const auto number = resources_.find(name);
   if (!number) return false;

@@ -59,6 +59,10 @@ RecoveryService::RecoveryService(LeaderContext& leader, TxnRouter& transactions)
     : leader_(leader), transactions_(transactions) {
   for (const auto& [resource, record] : leader_.machine.resources())
     reports_.inherit(record, need_from_now());
+
+  leader_.rejects_database = [this](const txn::Vote& vote) {
+    return reports_.rejects_voter(vote.resource, vote.table_id, leader_.monotonic_ms());
+  };
 }
 
 wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& request) {
@@ -66,6 +70,7 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
     return wrong_database_response(request.scan);
 
   wire::ReconcileResponse response;
+  if (request.scan.is_agent) response.__set_wrong_database(false);  // Its absence means release 0.1.0.
   response.keep_rows = leader_.machine.restore_info().is_recovering;
   response.finished_before = static_cast<std::int64_t>(expiry_bounds_.finished_before(request.scan.resource));
 
@@ -75,9 +80,20 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
     response.resolutions.push_back(to_branch_resolution(rulings.back()));
   }
 
+  // A service can leave a barrier row without any session expiring afterwards, for example during a partition.
+  const auto is_expired_row = [&](const Ruling& ruling) {
+    return ruling.needs_service && ruling.is_unattended && ruling.xid.deadline_ms() <= leader_.clock_ms();
+  };
+  const ScanReport* const known = reports_.find(request.scan.resource);
+  if (known != nullptr && !known->need && std::ranges::any_of(rulings, is_expired_row))
+    reports_.require_scan(request.scan.resource, need_from_now());
+
   // The participant receives its resolutions even if there is no capacity for the report.
   const bool is_recorded = reports_.record(request, rulings, leader_.monotonic_ms());
   if (!is_recorded) leader_.ledger.count_rejection(Limit::scan_reports);
+
+  const ScanReport* const report = reports_.find(request.scan.resource);
+  if (report != nullptr && report->is_pinned && !request.scan.is_agent) response.__set_wants_table_id(true);
   return response;
 }
 
@@ -113,7 +129,8 @@ void RecoveryService::on_session_opened(const OpenSessionRequest& request) {
         served.resource.find('/') != std::string::npos && reports_.find(served.resource) == nullptr;
     if (is_step || is_saga_resource(served.resource)) continue;
 
-    reports_.on_served(served.resource, principal, leader_.monotonic_ms());
+    reports_.on_served(served.resource, principal, request.is_agent ? Presence::agent : Presence::service,
+                       leader_.monotonic_ms());
     sweep_soon();
   }
 }
@@ -144,6 +161,12 @@ void RecoveryService::tick() {
   if (!search_.has_branch.empty()) continue_search();
 }
 
+Presence RecoveryService::presence_of(const std::string& resource) const {
+  const std::size_t instances = leader_.delivery.instance_count(resource);
+  if (instances == 0) return Presence::none;
+  return instances > leader_.delivery.agent_count(resource) ? Presence::service : Presence::agent;
+}
+
 void RecoveryService::sweep_soon() {
   next_sweep_ms_ = std::min(next_sweep_ms_, last_sweep_ms_ + min_report_sweep_interval_ms);
 }
@@ -169,8 +192,7 @@ void RecoveryService::replicate() {
 
 void RecoveryService::sweep() {
   const std::uint64_t now_ms = leader_.monotonic_ms();
-  reports_.sweep(
-      now_ms, [this](const std::string& resource) { return leader_.delivery.instance_count(resource) > 0; });
+  reports_.sweep(now_ms, [this](const std::string& resource) { return presence_of(resource); });
 
   // The resources of an expired session are named only later, so any that has recently lost its last instance may
   // be among them. Without an expiry, release them promptly: a new leader would take them for abandoned.
@@ -208,7 +230,8 @@ void RecoveryService::release_idle(const BranchSearch& finished) {
     const ScanReport* const report = reports_.find(resource);
     if (report == nullptr || !report->is_idle_since(finished.idle_since_ms)) continue;
 
-    if (!has_branch) {
+    // An agent's registration lets stateless participants prepare branches even after it has left.
+    if (!has_branch && !report->is_pinned) {
       reports_.release(resource);
       sweep_soon();
     } else if (leader_.monotonic_ms() >= *report->unserved_at_ms + release_delay_ms) {

@@ -43,6 +43,7 @@ class RecoveryService final : private RecoveryState {
   };
 
   [[nodiscard]] ScanNeed need_from_now() const { return {leader_.monotonic_ms(), leader_.clock_ms()}; }
+  [[nodiscard]] Presence presence_of(const std::string& resource) const;
   void sweep_soon();
   void replicate();
   void sweep();

@@ -66,9 +66,16 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
   const bool is_due = found.state == wire::FoundState::prepared &&
                       age_ms >= static_cast<std::uint64_t>(request.scan.min_age_ms);
 
+  // An agent lists barrier rows only to show that the service has left them open.
+  const bool is_barrier = parsed->preparation.branch.view().starts_with('-');
+  if (is_barrier && request.scan.is_agent) {
+    const txn::Response outcome = state.outcome(xid, parsed->preparation, txn::CallerRole::watcher);
+    const bool is_own = outcome.verdict != txn::Verdict::wrong_cluster;
+    return {.outcome = outcome, .xid = xid, .age_ms = age_ms, .is_unattended = is_own, .needs_service = true};
+  }
+
   // Do not let a barrier row abort its transaction before the deadline. The row exists from its try on, while
   // the transaction may still be running in another process.
-  const bool is_barrier = parsed->preparation.branch.view().starts_with('-');
   const bool may_abort = is_due && (!is_barrier || is_expired) && !request.protected_xids.contains(xid);
 
   // Query the outcome. In the role `involved`, the query may roll back the transaction.

@@ -32,7 +32,7 @@ struct StuckCause {
   };
   Kind kind = Kind::overdue;
   std::string_view reason{};  // for needs_operator: the name of a txn::Reason or txn::Verdict
-  bool is_barrier = false;    // set in reports, because an agent's scan lists no barrier rows
+  bool is_barrier = false;    // set in reports, because an agent cannot finish barrier rows
 
   auto operator<=>(const StuckCause&) const = default;
 };
@@ -45,6 +45,7 @@ struct Ruling {
   std::uint64_t age_ms = 0;  // at least the time since the deadline
   // The branch is prepared, this resource may have to finish it, and the reporting process is not doing so.
   bool is_unattended = false;
+  bool needs_service = false;  // it is a barrier row, and the reporting process is an agent
 };
 
 // The leader's state, as far as the rules depend on it.

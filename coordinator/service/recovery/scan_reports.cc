@@ -34,14 +34,25 @@ void record_health(ScanReport& report, const wire::ReconcileRequest& scan, std::
   if (!scan.error.empty()) report.error = scan.error;
   if (!scan.write_error.empty() || scan.process == report.writes.process)
     report.writes = {scan.write_error, scan.process, now_ms};
+}
 
+void record_table_id(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
   if (scan.table_id == 0) return;
-  if (scan.table_id < 0 || (report.table_id != 0 && report.table_id != scan.table_id))
-    report.table_change = {scan.process, now_ms};
+
+  // If only an agent has seen the known ID, then that agent is in the wrong database, and no table has changed.
+  const bool differs = scan.table_id < 0 || (report.table_id != 0 && report.table_id != scan.table_id);
+  const bool is_only_from_agent = report.is_pinned && !report.is_confirmed;
+  if (differs && !is_only_from_agent) report.table_change = {scan.process, now_ms};
+
+  // An agent creates the ID, so a service without one is in another database. No agent matches the value -1.
+  if (scan.table_id > 0 || report.is_pinned) {
+    if (report.table_id != scan.table_id) report.table_id_source = scan.process;
+    report.table_id = scan.table_id;
+  }
   if (scan.table_id < 0) return;
 
-  report.table_id = scan.table_id;
-  if (scan.is_agent) report.is_pinned = true;
+  report.is_pinned |= scan.is_agent;
+  report.is_confirmed |= !scan.is_agent;
 }
 
 // Returns true if the scan is an agent's, and nothing shows that its database is that of the resource's service.
@@ -72,13 +83,16 @@ void merge_partial_scan(ScanReport& report, ScanReport::Groups&& seen) {
   }
 }
 
-// Returns false if the page shows that a branch from before the need may still be prepared.
-bool meets_need(const ScanNeed& need, const wire::ReconcileRequest& scan,
-                const std::vector<Ruling>& rulings) {
-  const auto is_left_over = [&](const Ruling& ruling) {
-    return ruling.is_unattended && ruling.xid.begin_ms <= need.clock_ms;
-  };
-  return scan.error.empty() && std::ranges::none_of(rulings, is_left_over);
+// Notes in the scan in progress if its page shows that a branch from before the need may still be prepared.
+void compare_with_need(ScanReport& report, const wire::ReconcileRequest& scan,
+                       const std::vector<Ruling>& rulings) {
+  if (!scan.error.empty()) report.pending.meets_need = false;
+
+  for (const Ruling& ruling : rulings) {
+    if (!ruling.is_unattended || ruling.xid.begin_ms > report.need->clock_ms) continue;
+    report.pending.meets_need = false;
+    report.pending.needs_service |= ruling.needs_service;
+  }
 }
 
 // Replaces the findings with those of a complete scan.
@@ -87,8 +101,9 @@ void finish_scan(ScanReport& report, const wire::ReconcileRequest& scan, ScanRep
   if (!scan.is_agent) report.is_known_by_commits = scan.table_id == 0;
   const bool is_conclusive = !is_unproven(report, scan);
   report.unproven_agent = is_conclusive ? std::string() : scan.process;
+  report.needs_service = report.pending.needs_service;
 
-  // An agent lists no barrier rows, so it cannot know whether they are still stuck.
+  // An agent does not try to finish barrier rows, so it cannot know whether they are still stuck.
   std::erase_if(report.stuck, [&](const auto& group) {
     return is_conclusive && (!scan.is_agent || !group.first.is_barrier);
   });
@@ -104,15 +119,16 @@ void finish_scan(ScanReport& report, const wire::ReconcileRequest& scan, ScanRep
   report.pending = {};
 }
 
-void update_presence(ScanReport& report, bool is_served, std::uint64_t now_ms) {
-  if (is_served) {
+void update_presence(ScanReport& report, Presence presence, std::uint64_t now_ms) {
+  if (presence != Presence::none) {
     report.is_active = true;
     report.unserved_at_ms.reset();
   } else if (!report.unserved_at_ms) {
     report.unserved_at_ms = now_ms;
   }
 
-  const bool is_unattended = !is_served || !report.unproven_agent.empty();
+  const bool is_agent_enough = report.unproven_agent.empty() && !report.needs_service;
+  const bool is_unattended = presence == Presence::none || (presence == Presence::agent && !is_agent_enough);
   report.is_abandoned = is_unattended && report.need &&
                         now_ms >= std::max(report.need->at_ms, report.unserved_at_ms.value_or(0)) +
                                       ScanReports::abandoned_after_ms;
@@ -153,13 +169,15 @@ void ScanReports::inherit(const machine::RememberedResource& resource, const Sca
   report.table_id = resource.table_id;
   report.is_pinned = resource.is_pinned;
   report.is_known_by_commits = resource.is_known_by_commits;
+  report.is_confirmed = resource.is_confirmed;
   report.is_active = resource.is_active;
   if (resource.is_active && !VOW_INJECTED_BUG(new_leader_needs_no_scan)) report.need = need;
 }
 
-void ScanReports::on_served(const std::string& resource, const std::string& principal, std::uint64_t now_ms) {
+void ScanReports::on_served(const std::string& resource, const std::string& principal, Presence presence,
+                            std::uint64_t now_ms) {
   ScanReport* const report = find_or_add(resource, principal, /*has_problem=*/false, now_ms);
-  if (report != nullptr) update_presence(*report, /*is_served=*/true, now_ms);
+  if (report != nullptr) update_presence(*report, presence, now_ms);
 }
 
 void ScanReports::require_scan(const std::string& resource, const ScanNeed& need) {
@@ -181,6 +199,16 @@ bool ScanReports::rejects_agent(const wire::ReconcileRequest& scan, std::uint64_
   ScanReport& report = it->second;
   if (report.table_id == 0 || report.table_id == scan.table_id) return false;
   report.misplaced_agent = {scan.process, now_ms};
+  return true;
+}
+
+bool ScanReports::rejects_voter(const std::string& resource, std::int64_t table_id, std::uint64_t now_ms) {
+  const auto it = reports_.find(resource);
+  if (it == reports_.end()) return false;
+
+  ScanReport& report = it->second;
+  if (report.table_id == 0 || report.table_id == table_id) return false;
+  report.misplaced_vote_at_ms = now_ms;
   return true;
 }
 
@@ -210,6 +238,7 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
   report->heard_at_ms = now_ms;
   report->interval_ms = std::min(static_cast<std::uint64_t>(scan.interval_ms), stuck_retention_ms);
   record_health(*report, scan, now_ms);
+  record_table_id(*report, scan, now_ms);
   record_outbox(*report, scan, now_ms);
 
   // A scan consists of the consecutive pages of one process. A first page replaces the scan in progress.
@@ -221,7 +250,7 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
     ++pending.next_page;
     add_stuck_branches(pending.stuck, scan.branches, rulings, now_ms);
     seen = pending.stuck;
-    if (report->need && !meets_need(*report->need, scan, rulings)) pending.meets_need = false;
+    if (report->need) compare_with_need(*report, scan, rulings);
   }
 
   // Replace the report only after the last page of a complete scan. A partial scan could miss a stuck branch,
@@ -234,22 +263,26 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
   return true;
 }
 
-void ScanReports::sweep(std::uint64_t now_ms, const std::function<bool(const std::string&)>& is_served) {
+void ScanReports::sweep(std::uint64_t now_ms,
+                        const std::function<Presence(const std::string&)>& presence_of) {
   if (now_ms >= dropped_at_ms_ + retention_ms) dropped_resource_.clear();
 
   for (auto it = reports_.begin(); it != reports_.end();) {
     ScanReport& report = it->second;
-    const bool served = is_served(it->first);
-    update_presence(report, served, now_ms);
+    const Presence presence = presence_of(it->first);
+    update_presence(report, presence, now_ms);
 
     const std::uint64_t three_intervals_ms = 3 * report.interval_ms;
-    report.is_stalled = served && now_ms >= report.scanned_at_ms + three_intervals_ms + stall_margin_ms;
+    report.is_stalled =
+        presence != Presence::none && now_ms >= report.scanned_at_ms + three_intervals_ms + stall_margin_ms;
 
     if (now_ms >= report.writes.at_ms + three_intervals_ms + write_error_margin_ms) report.writes = {};
     if (report.table_change && now_ms >= report.table_change->at_ms + table_change_retention_ms)
       report.table_change.reset();
     if (report.misplaced_agent && now_ms >= report.misplaced_agent->at_ms + misplaced_agent_retention_ms)
       report.misplaced_agent.reset();
+    if (report.misplaced_vote_at_ms && now_ms >= *report.misplaced_vote_at_ms + table_change_retention_ms)
+      report.misplaced_vote_at_ms.reset();
 
     const std::uint64_t keep_for_ms = report.stuck.empty() ? retention_ms : stuck_retention_ms;
     const bool is_recent = now_ms < report.heard_at_ms + keep_for_ms;
@@ -285,7 +318,8 @@ std::vector<machine::Command> ScanReports::changes_to(const machine::RememberedR
                                              .table_id = report.table_id,
                                              .is_active = report.is_active,
                                              .is_pinned = report.is_pinned,
-                                             .is_known_by_commits = report.is_known_by_commits};
+                                             .is_known_by_commits = report.is_known_by_commits,
+                                             .is_confirmed = report.is_confirmed};
     const auto known = replicated.find(resource);
     if (known == replicated.end() || known->second != wanted) changes.emplace_back(wanted);
   }

@@ -70,6 +70,9 @@ struct ScanNeed {
   std::string lost_process{};  // set if the cause is an expired session
 };
 
+// The most capable kind of process that serves a resource.
+enum class Presence : std::uint8_t { none, agent, service };
+
 struct ScanReport {
   using Groups = std::map<StuckCause, StuckBranches>;
 
@@ -92,6 +95,7 @@ struct ScanReport {
     std::string process;
     std::int64_t next_page = 0;
     bool meets_need = false;  // as far as its pages have arrived
+    bool needs_service = false;
   } pending;
   // The latest report of failing writes. Other processes of the resource may be idle, so they cannot clear
   // it.
@@ -100,24 +104,29 @@ struct ScanReport {
     std::string process;
     std::uint64_t at_ms = 0;
   } writes;
-  std::int64_t table_id = 0;         // the latest valid one
-  bool is_pinned = false;            // an agent has reported a table ID, so the report never expires
+  std::int64_t table_id = 0;         // the latest valid one, or -1 if the service lacks the ID of its agent
+  bool is_pinned = false;            // an agent has reported a table ID, so the resource is never released
+  bool is_confirmed = false;         // a service has reported a table ID
   bool is_known_by_commits = false;  // its service sends no table ID
   // The agent of the latest scan, if nothing shows that its database is the service's.
   std::string unproven_agent;
+  // The latest scan was an agent's, and listed barrier rows from before the need.
+  bool needs_service = false;
   // A scan whose table ID was missing or differed from the one before.
   struct TableChange {
     std::string process;
     std::uint64_t at_ms = 0;
   };
-  std::optional<TableChange> table_change;     // the latest one that was accepted
-  std::optional<TableChange> misplaced_agent;  // the latest one that was ignored
+  std::optional<TableChange> table_change;            // the latest one that was accepted
+  std::optional<TableChange> misplaced_agent;         // the latest one that was ignored
+  std::optional<std::uint64_t> misplaced_vote_at_ms;  // of the latest vote with another table ID
+  std::string table_id_source;  // the process that has last changed the table ID in this term
   std::optional<OutboxScan> outbox;
 
   [[nodiscard]] bool is_failing() const { return is_stalled || !error.empty(); }
   [[nodiscard]] bool is_unhealthy() const {
     return is_failing() || is_abandoned || !writes.error.empty() || table_change || misplaced_agent ||
-           (outbox && outbox->is_failing());
+           misplaced_vote_at_ms || (outbox && outbox->is_failing());
   }
   [[nodiscard]] bool is_remembered() const { return is_active || is_pinned; }
   // Returns true if the resource is active, has been unserved since `time_ms`, and has no known reason to stay
@@ -159,11 +168,14 @@ class ScanReports {
                             std::uint64_t now_ms);
   // Returns true, and notes the agent, if the scan is an agent's and has another table ID than the resource.
   [[nodiscard]] bool rejects_agent(const wire::ReconcileRequest& scan, std::uint64_t now_ms);
+  // The same for the vote of a stateless participant.
+  [[nodiscard]] bool rejects_voter(const std::string& resource, std::int64_t table_id, std::uint64_t now_ms);
 
   // Adds the report of a resource that an earlier leader has remembered, regardless of the quota.
   void inherit(const machine::RememberedResource& resource, const ScanNeed& need);
   // Activates a resource that has gained an instance, unless the principal has no capacity for its report.
-  void on_served(const std::string& resource, const std::string& principal, std::uint64_t now_ms);
+  void on_served(const std::string& resource, const std::string& principal, Presence presence,
+                 std::uint64_t now_ms);
   // Keeps the resource active until it has been scanned. Has no effect on a resource without a report.
   void require_scan(const std::string& resource, const ScanNeed& need);
   // Deactivates a resource, which must have a report.
@@ -171,7 +183,7 @@ class ScanReports {
   // Returns false if the resource has no report.
   bool erase(const std::string& resource);
   // Detects stalled scans and abandoned resources, and drops expired reports.
-  void sweep(std::uint64_t now_ms, const std::function<bool(const std::string& resource)>& is_served);
+  void sweep(std::uint64_t now_ms, const std::function<Presence(const std::string& resource)>& presence_of);
 
   // Returns the resources for which ScanReport::is_idle_since() holds.
   [[nodiscard]] std::vector<std::string> idle_since(std::uint64_t time_ms) const;

@@ -43,9 +43,9 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
                            label));
     result.push_back(gauge("vow_recovery_oldest_seconds", "Age of the oldest stuck prepared branch",
                            static_cast<double>(oldest_ms) / 1000.0, label));
-    result.push_back(gauge("vow_recovery_failing",
-                           "1 if the scans for prepared branches fail or have stopped, otherwise 0",
-                           report->is_failing() || report->misplaced_agent ? 1 : 0, label));
+    result.push_back(gauge(
+        "vow_recovery_failing", "1 if the scans for prepared branches fail or have stopped, otherwise 0",
+        report->is_failing() || report->misplaced_agent || report->misplaced_vote_at_ms ? 1 : 0, label));
     result.push_back(gauge("vow_resource_abandoned",
                            "1 if the resource has no instance and may have prepared branches, otherwise 0",
                            report->is_abandoned ? 1 : 0, label));

@@ -159,17 +159,38 @@ void add_unproven_agent(const std::string& resource, const std::string& agent, F
       .__set_resource(resource);
 }
 
+void add_abandoned_actions(const std::string& resource, Findings& findings) {
+  add_finding(
+      findings, "resource_abandoned", Severity::critical,
+      fmt::format("{} has open TCC or hooks branches, but its service is gone. An agent cannot finish them.",
+                  resource),
+      "Start the service again.")
+      .__set_resource(resource);
+}
+
 // This is only a warning, because the agent does not serve the resource.
-void add_misplaced_agent(const std::string& resource, const std::string& agent, Findings& findings) {
+void add_misplaced_agent(const std::string& resource, const ScanReport& report, Findings& findings) {
+  const std::string source =
+      report.table_id_source.empty() ? "" : fmt::format(", which {} has reported", report.table_id_source);
   add_finding(
       findings, "agent_wrong_database", Severity::warning,
       fmt::format("The agent {} does not serve {}, because it is connected to another database than the one "
-                  "that the cluster knows under that name.",
-                  agent, resource),
-      fmt::format("Correct the URL in the agent's file. If the database was replaced on purpose, stop the "
-                  "processes that use the old one, and run `vow participants retire {}`; see "
+                  "that the cluster knows under that name{}.",
+                  report.misplaced_agent->process, resource, source),
+      fmt::format("Correct the URL in the agent's file. If that URL is right, stop the "
+                  "processes that use the other database, and run `vow participants retire {}`; see "
                   "docs/operate/runbooks/retire-a-service.md.",
                   resource))
+      .__set_resource(resource);
+}
+
+void add_misplaced_vote(const std::string& resource, std::uint64_t age_ms, Findings& findings) {
+  add_finding(findings, "agent_wrong_database", Severity::warning,
+              fmt::format("A stateless participant prepared a branch of {} in another database than the "
+                          "agent's {} ago. Its vote was rejected, but no agent can finish that branch.",
+                          resource, humanize_duration(age_ms)),
+              "Compare the participant's database with the URL in the agent's file, and run `vow doctor "
+              "--orphans` on the wrong one. This finding ends an hour after the last such vote.")
       .__set_resource(resource);
 }
 
@@ -240,13 +261,17 @@ void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& finding
       findings.push_back(stuck_finding(*resource, *report, group, now_ms));
     if (report->is_abandoned && report->unserved_at_ms) {
       add_abandoned_resource(*resource, *report->need, now_ms, findings);
+    } else if (report->is_abandoned && report->needs_service) {
+      add_abandoned_actions(*resource, findings);
     } else if (report->is_abandoned) {
       add_unproven_agent(*resource, report->unproven_agent, findings);
     }
     if (report->is_failing()) findings.push_back(failing_scan_finding(*resource, *report, now_ms));
     if (!report->writes.error.empty()) add_failing_writes(*resource, *report, findings);
     if (report->table_change) add_table_change(*resource, *report->table_change, now_ms, findings);
-    if (report->misplaced_agent) add_misplaced_agent(*resource, report->misplaced_agent->process, findings);
+    if (report->misplaced_agent) add_misplaced_agent(*resource, *report, findings);
+    if (report->misplaced_vote_at_ms)
+      add_misplaced_vote(*resource, now_ms - *report->misplaced_vote_at_ms, findings);
   }
 }
 

@@ -21,6 +21,7 @@ struct RememberedResource {
   bool is_active = false;     // it has been served, and may have prepared branches
   bool is_pinned = false;     // an agent relies on the table ID, so the record stays until it is retired
   bool is_known_by_commits = false;  // its service sends no table ID
+  bool is_confirmed = false;         // a service has reported a table ID
   bool operator==(const RememberedResource&) const = default;
 };
 

@@ -50,6 +50,12 @@ class RememberedResourcesTest : public NodeCoordinatorTest {
     node.advance(300);
     return session;
   }
+  txn::SessionNumber serve_as_agent() {
+    const OpenSessionRequest request{.process = "agent/7", .resources = {{"a", 1}}, .is_agent = true};
+    const txn::SessionNumber session = coordinator().sessions().open_session(request)->session;
+    node.advance(300);
+    return session;
+  }
   void close_session(txn::SessionNumber session) {
     coordinator().sessions().close_session(session);
     node.advance(400);
@@ -263,9 +269,16 @@ TEST_F(RememberedResourcesTest, AgentOnAnotherDatabaseIsIgnored) {
   EXPECT_FALSE(is_abandoned());
 }
 
+TEST_F(RememberedResourcesTest, AgentThatExitsNormallyLeavesAFinding) {
+  send_scan(agent_scan(7));
+  close_session(serve_as_agent());
+  node.advance(outage_ms);
+  EXPECT_TRUE(is_abandoned());
+}
+
 TEST_F(RememberedResourcesTest, TableIdOfAnAgentStaysUntilItIsRetired) {
   send_scan(agent_scan(7));
-  close_session(serve());
+  node.advance(2'000);
   node.restart_as_leader();
   node.advance(ScanReports::retention_ms + outage_ms);
   EXPECT_THAT(finding_kinds(), IsEmpty());
@@ -287,7 +300,7 @@ TEST_F(RememberedResourcesTest, AgentWithoutCommitsDoesNotSpeakForAServiceWithou
 
   ReconcileRequest unproven = agent_scan(7);
   unproven.scan.__set_lacks_commits(true);
-  serve();
+  serve_as_agent();
   EXPECT_FALSE(send_scan(unproven).wrong_database);
   EXPECT_TRUE(is_abandoned());
   EXPECT_THAT(findings(), Contains(HasSubstr("the agent agent/7 has no commit")));
@@ -302,7 +315,7 @@ TEST_F(RememberedResourcesTest, AgentNeedsNoCommitsIfTheServiceHasSentATableId) 
 
   ReconcileRequest scan = agent_scan(7);
   scan.scan.__set_lacks_commits(true);
-  serve();
+  serve_as_agent();
   send_scan(scan);
   EXPECT_FALSE(is_abandoned());
 }
@@ -310,11 +323,56 @@ TEST_F(RememberedResourcesTest, AgentNeedsNoCommitsIfTheServiceHasSentATableId) 
 TEST_F(RememberedResourcesTest, ServiceOverridesTheTableIdOfAnAgent) {
   send_scan(agent_scan(7));
   send_scan(service_scan({}, 8));
-  EXPECT_THAT(finding_kinds(), ElementsAre("barrier_table_changed"));
+  EXPECT_THAT(finding_kinds(), IsEmpty()) << "no table has changed";
 
   node.restart_as_leader();
-  EXPECT_TRUE(send_scan(agent_scan(7)).wrong_database);
   EXPECT_FALSE(send_scan(agent_scan(8)).wrong_database);
+  send_scan(service_scan({}, 9));
+  EXPECT_THAT(finding_kinds(), ElementsAre("barrier_table_changed"));
+  EXPECT_TRUE(send_scan(agent_scan(8)).wrong_database);
+}
+
+TEST_F(RememberedResourcesTest, ServiceThatLacksTheTableIdRejectsTheAgent) {
+  EXPECT_FALSE(send_scan(service_scan()).wants_table_id);
+  send_scan(agent_scan(7));
+  EXPECT_TRUE(send_scan(service_scan()).wants_table_id);
+
+  send_scan(service_scan({}, -1));
+  EXPECT_TRUE(send_scan(agent_scan(7)).wrong_database);
+  EXPECT_THAT(finding_kinds(), ElementsAre("agent_wrong_database"));
+  EXPECT_THAT(findings(), Contains(HasSubstr("which service has reported")));
+
+  // The agent has moved to the service's database, and has created the ID there.
+  send_scan(service_scan({}, 8));
+  EXPECT_FALSE(send_scan(agent_scan(8)).wrong_database);
+}
+
+TEST_F(RememberedResourcesTest, AgentDoesNotHideTheBarrierRowsOfADeadService) {
+  const txn::Xid old = coordinator().transactions().begin(600)->xid;
+  abandon();
+  serve_as_agent();
+
+  wire::FoundBranch row = found_branch(old, "-t");
+  row.state = wire::FoundState::in_use;
+  send_scan(agent_scan(7, {row}));
+  EXPECT_TRUE(is_abandoned());
+  EXPECT_THAT(findings(), Contains(HasSubstr("An agent cannot finish them")));
+
+  serve();
+  EXPECT_FALSE(is_abandoned());
+}
+
+TEST_F(RememberedResourcesTest, ExpiredBarrierRowIsAFindingWithoutAnExpiredSession) {
+  wire::FoundBranch row = found_branch(coordinator().transactions().begin(1)->xid, "-t");
+  row.state = wire::FoundState::in_use;
+  serve_as_agent();
+
+  for (int scan = 0; scan < 4; ++scan) {
+    send_scan(agent_scan(7, {row}));
+    serve_as_agent();
+    node.advance(4'000);
+  }
+  EXPECT_THAT(findings(), Contains(HasSubstr("An agent cannot finish them")));
 }
 
 TEST_F(RememberedResourcesTest, AgentClearsNoFindingAboutBarrierRows) {

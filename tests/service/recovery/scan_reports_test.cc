@@ -23,7 +23,8 @@ class ScanReportsTest : public ::testing::Test {
     return report == nullptr || report->stuck.empty() ? 0 : report->stuck.begin()->second.count;
   }
   void pass(std::uint64_t ms, bool is_served) {
-    reports.sweep(now_ms += ms, [&](const std::string&) { return is_served; });
+    reports.sweep(now_ms += ms,
+                  [&](const std::string&) { return is_served ? Presence::service : Presence::none; });
   }
   // Reports new resources until one is not admitted, and returns their number.
   std::size_t fill(const std::string& principal, std::size_t stuck_branches) {
@@ -97,7 +98,7 @@ TEST_F(ScanReportsTest, StuckBranchesOfAServedResourceNeverExpire) {
 }
 
 TEST_F(ScanReportsTest, ResourceIsAbandonedAfterTenSecondsWithoutAnInstance) {
-  reports.on_served("db", "", now_ms);
+  reports.on_served("db", "", Presence::service, now_ms);
   reports.require_scan("db", {.at_ms = now_ms});
   pass(60'000, true);
   pass(0, false);

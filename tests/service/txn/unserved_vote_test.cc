@@ -153,5 +153,27 @@ TEST_F(UnservedHistoryAfterUpgradeTest, StoresItsOwnReason) {
   EXPECT_THAT(history.reasons, ::testing::ElementsAre(txn::Reason::resource_unserved));
 }
 
+TEST_F(UnservedVoteTest, VoteNeedsTheTableIdOfTheAgent) {
+  node.advance(reconnect_ms);
+  ReconcileRequest request;
+  request.scan.resource = "db";
+  request.scan.table_id = 7;
+  request.scan.__set_is_agent(true);
+  ASSERT_TRUE(coordinator().sessions().reconcile(request).ok());
+  open_agent();
+  node.advance(500);
+
+  const auto vote_in = [&](std::int64_t table_id) {
+    txn::Vote own = stateless_vote(begin());
+    own.table_id = table_id;
+    return send(own);
+  };
+  EXPECT_EQ(vote_in(7).verdict, Verdict::accepted);
+  EXPECT_EQ(vote_in(8), unserved(0));
+
+  node.advance(1'000);
+  EXPECT_THAT(findings(), ::testing::Contains(::testing::HasSubstr("in another database than the agent's")));
+}
+
 }  // namespace
 }  // namespace vow::services
