@@ -95,7 +95,8 @@ Agent::Agent(const AgentConfig& settings, client_options options) {
 
   for (const auto& [resource_name, url] : settings.databases) {
     if (settings.served.contains(resource_name)) {
-      parts_->served[resource_name] = serve_database(owner, resource_name, url);
+      const bool allows_replica = settings.allowed_replicas.contains(resource_name);
+      parts_->served[resource_name] = serve_database(owner, resource_name, url, allows_replica);
     }
     if (settings.routes.empty()) continue;
 

@@ -132,7 +132,7 @@ class AgentConfigReader {
   }
 
   void read_database(const SettingsTable& table, bool has_routes) {
-    if (!check_fields(table, {"url", "password_file", "serve"})) return;
+    if (!check_fields(table, {"url", "password_file", "serve", "allow_replica"})) return;
     if (!table.has("url")) {
       return add_conflict(table.origin, table.name() + " has no url",
                           "Set it, as in postgresql://orders@db/orders.");
@@ -154,6 +154,12 @@ class AgentConfigReader {
     url->password_file = table.value("password_file");
     const std::string name = table.name().substr(table.prefix.find('.') + 1);
     resolved.databases[name] = *std::move(url);
+
+    if (table.value("allow_replica") == "true") {
+      resolved.allowed_replicas.insert(name);
+    } else if (table.has("allow_replica") && table.value("allow_replica") != "false") {
+      add_invalid(table, "allow_replica", "expected true or false");
+    }
 
     if (table.value("serve") == "true") {
       const std::string problem = check_resource_name(name);

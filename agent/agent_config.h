@@ -41,6 +41,7 @@ struct AgentConfig {
   std::string log_format = "text";
   std::map<std::string, DatabaseUrl> databases{};  // by resource
   std::set<std::string> served{};                  // the resources with `serve = true`
+  std::set<std::string> allowed_replicas{};        // the resources with `allow_replica = true`
   config::ServiceConfigs services{};
   std::map<std::string, KafkaConfig> kafka{};
   std::vector<RouteConfig> routes{};  // if there are none, no messages are relayed

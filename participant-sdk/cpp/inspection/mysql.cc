@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "participant-sdk/cpp/databases/mysql/check.h"
 #include "participant-sdk/cpp/databases/mysql/server.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 
@@ -29,10 +30,27 @@ MYSQL* connect_to_mysql(const DatabaseUrl& url) {
   return mysql::connect_to(params)();
 }
 
+void require_mysql_primary(sql::connection& conn) {
+  const std::optional<bool> is_replica =
+      mysql::is_replica([&](const std::string& query) { return conn.run(query); });
+  if (!is_replica) {
+    throw misuse({.code = "VOW-5133",
+                  .message = "this user cannot see whether the server is a replica",
+                  .remedy = "GRANT SELECT ON performance_schema.replication_applier_status TO the user",
+                  .xid = {}});
+  }
+  if (*is_replica) throw writable_replica();
+}
+
 }  // namespace
 
-ServerAccess mysql_database(const DatabaseUrl& url) {
-  const sql::connect_function connect = mysql::adapt([url] { return connect_to_mysql(url); });
+ServerAccess mysql_database(const DatabaseUrl& url, bool allows_replica) {
+  const sql::connect_function open = mysql::adapt([url] { return connect_to_mysql(url); });
+  const sql::connect_function connect = [open, allows_replica] {
+    std::unique_ptr<sql::connection> conn = open();
+    if (!allows_replica) require_mysql_primary(*conn);
+    return conn;
+  };
   return {std::make_unique<mysql::Server>(connect, mysql::options()), connect};
 }
 

@@ -206,6 +206,14 @@ ServerReply query_server(const sql::connect_function& connect, const std::string
   return {session.run(statement), session.driver().session_id()};
 }
 
+misuse writable_replica() {
+  return misuse({.code = "VOW-5133",
+                 .message = "the database is a replica, although it accepts writes",
+                 .remedy = "correct the url, or remove the replication from a promoted server; for the "
+                           "active server of a circular replication, set allow_replica = true",
+                 .xid = {}});
+}
+
 std::unique_ptr<ParticipantDatabase> participant_database(const DatabaseUrl& url) {
   if (url.kind == DatabaseUrl::Kind::sqlite) return sqlite_database(url);
   const bool is_postgres = url.kind == DatabaseUrl::Kind::postgres;

@@ -123,9 +123,13 @@ struct ServerReply {
 // Deletes the prepared xa branches, with their changes, from a copy of a SQLite database.
 void discard_prepared_branches(sqlite3* copy);
 
-// Factories defined in separate files, so that each driver's headers are included only once.
-[[nodiscard]] ServerAccess postgres_database(const DatabaseUrl& url);
-[[nodiscard]] ServerAccess mysql_database(const DatabaseUrl& url);
+// Returns the error for a replica that accepts writes. It has the primary's table ID, and in MySQL its prepared branches.
+[[nodiscard]] misuse writable_replica();
+
+// Factories defined in separate files, so that each driver's headers are included only once. Without
+// `allows_replica`, each new connection throws writable_replica() if the database receives the changes of another.
+[[nodiscard]] ServerAccess postgres_database(const DatabaseUrl& url, bool allows_replica = true);
+[[nodiscard]] ServerAccess mysql_database(const DatabaseUrl& url, bool allows_replica = true);
 [[nodiscard]] std::unique_ptr<ParticipantDatabase> sqlite_database(const DatabaseUrl& url);
 
 }  // namespace vow

@@ -28,10 +28,22 @@ std::unique_ptr<pqxx::connection> connect_to_postgres(const DatabaseUrl& url) {
   }
 }
 
+// A physical standby needs no such check, because it is read-only.
+void require_no_subscription(sql::connection& conn) {
+  const sql::query_result subscribed = conn.run(
+      "select 1 from pg_catalog.pg_subscription_rel where srrelid = pg_catalog.to_regclass('vow_branch')");
+  if (!subscribed.rows.empty()) throw writable_replica();
+}
+
 }  // namespace
 
-ServerAccess postgres_database(const DatabaseUrl& url) {
-  const sql::connect_function connect = postgres::adapt([url] { return connect_to_postgres(url); });
+ServerAccess postgres_database(const DatabaseUrl& url, bool allows_replica) {
+  const sql::connect_function open = postgres::adapt([url] { return connect_to_postgres(url); });
+  const sql::connect_function connect = [open, allows_replica] {
+    std::unique_ptr<sql::connection> conn = open();
+    if (!allows_replica) require_no_subscription(*conn);
+    return conn;
+  };
   return {std::make_unique<postgres::Server>(connect, postgres::options()), connect};
 }
 

@@ -32,7 +32,7 @@ bool prevents_serving(const finding& item) {
 
 class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
  public:
-  AgentDatabase(client& owner, std::string resource_name, const DatabaseUrl& url);
+  AgentDatabase(client& owner, std::string resource_name, const DatabaseUrl& url, bool allows_replica);
   ~AgentDatabase() override;
 
   [[nodiscard]] ServingStatus status() const override;
@@ -81,12 +81,13 @@ class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
   std::optional<sdk::PeriodicTask> monitor_;
 };
 
-AgentDatabase::AgentDatabase(client& owner, std::string resource_name, const DatabaseUrl& url)
+AgentDatabase::AgentDatabase(client& owner, std::string resource_name, const DatabaseUrl& url,
+                             bool allows_replica)
     : core_(owner.core()),
       name_(std::move(resource_name)),
       url_(url.redacted),
-      adapter_(url.kind == DatabaseUrl::Kind::mysql ? mysql_database(url).adapter
-                                                    : postgres_database(url).adapter) {
+      adapter_(url.kind == DatabaseUrl::Kind::mysql ? mysql_database(url, allows_replica).adapter
+                                                    : postgres_database(url, allows_replica).adapter) {
   store_.require_registration();
   adapter_->attach(name_, [core = core_.get()] { core->on_connected(); });
   core_->add({name_, *adapter_, no_actions_, has_actions_, this});
@@ -193,6 +194,12 @@ void AgentDatabase::on_scan(std::uint32_t cluster_id, std::int64_t table_id,
   if (!response) {
     const wire::Error* const failure = response.error().server_error();
     if (sdk::is_denial(failure)) set_rejection(cluster_id, table_id, describe(failure->message));
+    return;
+  }
+
+  // Such a leader would send the agent the commands of TCC actions, and would accept it in any database.
+  if (!response->__isset.wrong_database) {
+    set_rejection(cluster_id, table_id, describe("the leader has release 0.1.0; upgrade all nodes first"));
     return;
   }
 
@@ -311,8 +318,8 @@ void AgentDatabase::set_condition(const Condition& current) {
 }  // namespace
 
 std::unique_ptr<ServedDatabase> serve_database(client& owner, const std::string& resource_name,
-                                               const DatabaseUrl& url) {
-  return std::make_unique<AgentDatabase>(owner, resource_name, url);
+                                               const DatabaseUrl& url, bool allows_replica) {
+  return std::make_unique<AgentDatabase>(owner, resource_name, url, allows_replica);
 }
 
 }  // namespace vow

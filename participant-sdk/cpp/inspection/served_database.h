@@ -39,8 +39,8 @@ class ServedDatabase {
 };
 
 // Starts to serve a resource in PostgreSQL, MySQL or MariaDB, and does not wait for the database. The client
-// must have client_options::is_agent.
+// must have client_options::is_agent. `allows_replica` accepts a server that applies the changes of another.
 [[nodiscard]] std::unique_ptr<ServedDatabase> serve_database(client& owner, const std::string& resource_name,
-                                                             const DatabaseUrl& url);
+                                                             const DatabaseUrl& url, bool allows_replica);
 
 }  // namespace vow

@@ -180,11 +180,7 @@ bool Recovery::try_agent_scan(const Resource& resource, State& state) {
     return false;
   }
 
-  // A cluster gets the resource only after it has accepted a scan, which the lock must not delay.
-  const bool awaits_scan = std::ranges::any_of(clusters_.sessions(), [&](const CoordinatorSession& session) {
-    return session.is_connected() && !resource.agent->is_served_in(session.cluster_id());
-  });
-  if (!awaits_scan) return resource.db.try_run_exclusive([&] { scan(resource, state); });
+  // Do not take the lock of the services' scans. A frozen process keeps it, and leaves branches for the agent.
   scan(resource, state);
   return true;
 }
@@ -203,12 +199,13 @@ void Recovery::scan(const Resource& resource, State& state) {
   // Append the open barrier rows to the prepared transactions.
   const std::size_t first_row = listed.size();
   const bool has_table = store != nullptr && (resource.has_actions || store->table_exists());
-  if (has_table && resource.agent == nullptr) {
+  if (has_table) {
     for (auto& row : list_open_rows(*store, clusters_)) listed.push_back({std::move(row.id), row.age});
   }
-  if (has_table && resource.has_actions) state.table_id = store->table_id();
 
-  if (resource.agent != nullptr) {
+  if (resource.agent == nullptr) {
+    state.table_id = read_table_id(resource, state);
+  } else {
     state.clusters_with_commits.clear();
     for (const CoordinatorSession& session : clusters_.sessions()) {
       const std::uint32_t cluster_id = session.cluster_id();
@@ -235,7 +232,7 @@ void Recovery::scan(const Resource& resource, State& state) {
 
     // Scan again when a young branch reaches the minimum age. It may be left by a process that has just died,
     // perhaps this one before it was restarted. An agent exists for such branches, and always returns.
-    const bool awaits_young_branches = state.startup_scans > 0 || resource.agent != nullptr;
+    const bool awaits_young_branches = resource.agent != nullptr ? !is_foreign_row : state.startup_scans > 0;
     if (awaits_young_branches && age < runtime_.options().recovery_age) {
       state.delay = std::min(state.delay, runtime_.options().recovery_age - age);
     }
@@ -257,6 +254,20 @@ void Recovery::scan(const Resource& resource, State& state) {
   state.has_expiry_backlog |= store->remove_expired_inbox_rows();
 
   if (outbox_error) std::rethrow_exception(outbox_error);
+}
+
+std::int64_t Recovery::read_table_id(const Resource& resource, const State& state) {
+  record::store* const store = resource.db.records();
+  if (store == nullptr) return 0;
+  if (resource.has_actions) return store->table_id();
+  if (!state.wants_table_id) return 0;
+
+  // A service without actions may lack the privilege to read it.
+  try {
+    return store->table_id();
+  } catch (const std::exception&) {
+    return 0;
+  }
 }
 
 bool Recovery::reconcile_orphans(const Resource& resource, State& state,
@@ -326,6 +337,9 @@ Recovery::Consents Recovery::reconcile(const Resource& resource, State& state, c
   Consents consents;
   for (const auto& [session, share] : shares) {
     if (share.may_delete_rows) consents[session] = {session->cluster_id(), share.finished_before};
+    if (share.wants_table_id && !std::exchange(state.wants_table_id, true)) {
+      state.delay = std::min(state.delay, follow_up_delay);
+    }
     state.found += share.found;
     state.has_repaired |= share.has_finished_any && is_scan;
     for (const auto& [name, message] : share.errors) {
@@ -379,7 +393,10 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
 
     const bool is_accepted = response && !response->wrong_database;
     share.may_delete_rows = is_accepted && !response->keep_rows;
-    if (response) share.finished_before = response->finished_before;
+    if (response) {
+      share.finished_before = response->finished_before;
+      share.wants_table_id = response->wants_table_id;
+    }
     if (!is_accepted || response->resolutions.size() != request.branches.size()) {
       if (!response) log_reconcile_rejection(runtime_, resource.name, response.error().server_error());
       ++share.found;

@@ -27,6 +27,7 @@ class Recovery {
   struct State {
     std::string scan_error;
     std::int64_t table_id = 0;
+    bool wants_table_id = false;                    // a leader has asked for it
     std::set<std::uint32_t> clusters_with_commits;  // only for an agent
     std::optional<record::store::outbox_summary> outbox;
     std::map<std::string, std::string> branch_errors;  // by name
@@ -45,6 +46,7 @@ class Recovery {
     std::size_t found = 0;
     bool has_finished_any = false;
     bool may_delete_rows = false;
+    bool wants_table_id = false;
     std::int64_t finished_before = 0;
   };
   // The rows that may expire, for each cluster that has responded without keep_rows.
@@ -56,6 +58,8 @@ class Recovery {
   // Returns false if the resource was not scanned.
   [[nodiscard]] bool try_agent_scan(const Resource& resource, State& state);
   void scan(const Resource& resource, State& state);
+  // Returns the table ID for the scan of a service.
+  [[nodiscard]] static std::int64_t read_table_id(const Resource& resource, const State& state);
   // Reconciles the listed branches that have reached the minimum age. Returns whether there are any.
   // `finished_earlier` is the count of this process's finished branches before the listing.
   [[nodiscard]] bool reconcile_orphans(const Resource& resource, State& state,

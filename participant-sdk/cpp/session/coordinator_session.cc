@@ -263,6 +263,20 @@ std::shared_ptr<CoordinatorSession::Send> CoordinatorSession::on_each_connection
   return handle;
 }
 
+void CoordinatorSession::on_next_connection(Send send) {
+  constexpr std::size_t max_deferred_sends = 1'000;
+
+  std::unique_lock lock(mutex_);
+  if (!is_connected_) {
+    if (deferred_sends_.size() < max_deferred_sends) deferred_sends_.push_back(std::move(send));
+    return;
+  }
+
+  const std::shared_ptr<Connection> current = connection_;
+  lock.unlock();
+  send(*current);
+}
+
 void CoordinatorSession::run() {
   while (const auto connection = find_leader()) {
     close_replaced_sessions(*connection);
@@ -310,6 +324,7 @@ void CoordinatorSession::publish(const std::shared_ptr<Connection>& connection) 
                                             connection->address, connection->xids->session().term.value()));
 
   std::vector<std::weak_ptr<Send>> sends;
+  std::vector<Send> deferred;
   {
     const std::lock_guard lock(mutex_);
     connection_ = connection;
@@ -317,12 +332,14 @@ void CoordinatorSession::publish(const std::shared_ptr<Connection>& connection) 
     denial_.clear();
     wrong_cluster_.clear();
     sends = sends_;
+    deferred.swap(deferred_sends_);
   }
   changed_.notify_all();
 
   for (const auto& item : sends) {
     if (const auto send = item.lock()) (*send)(*connection);
   }
+  for (const Send& send : deferred) send(*connection);
   runtime_.on_connected();
 }
 

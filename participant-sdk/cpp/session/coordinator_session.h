@@ -203,6 +203,9 @@ class CoordinatorSession {
   using Send = std::function<void(Connection& connection)>;
   [[nodiscard]] std::shared_ptr<Send> on_each_connection(Send send);
 
+  // Calls `send` once, with the current connection or else with the next one. Drops it if too many are waiting.
+  void on_next_connection(Send send);
+
   // Queues the result of a command for the next batch. If the report is lost, the coordinator resends the
   // command.
   void report(wire::Report report);
@@ -297,6 +300,7 @@ class CoordinatorSession {
   std::string wrong_cluster_;        // set if another cluster has responded since the last session
   std::set<std::int64_t> unclosed_;  // the sessions of this term whose close the leader has not confirmed
   std::vector<std::weak_ptr<Send>> sends_;
+  std::vector<Send> deferred_sends_;
   std::vector<wire::Report> reports_;
   Instant next_report_at_ = {};  // the earliest time for the next batch
 

@@ -427,14 +427,14 @@ void Transaction::rollback() {
   const bool is_known_elsewhere = !was_finished && (!calls_.empty() || lock_requested_);
   const bool needs_remote_rollback = is_initiator() && (aborts || is_known_elsewhere);
   if (aborts && is_initiator()) is_rolling_back_ = true;
+  const auto notify = [this]() -> CoordinatorSession::Send {
+    return [request = rollback_request(), timeout = core_.options().call_timeout](Connection& connection) {
+      connection.client().rollback(request, timeout,
+                                   [](const rpc::CallResult<wire::TransactionResponse>&) {});
+    };
+  };
   std::shared_ptr<CoordinatorSession::Send> notification;
-  if (needs_remote_rollback && !lock_requested_) {
-    notification = session_->on_each_connection(
-        [request = rollback_request(), timeout = core_.options().call_timeout](Connection& connection) {
-          connection.client().rollback(request, timeout,
-                                       [](const rpc::CallResult<wire::TransactionResponse>&) {});
-        });
-  }
+  if (needs_remote_rollback && !lock_requested_) notification = session_->on_each_connection(notify());
 
   for_each([&](Enlisted& enlisted) { roll_back_branch(enlisted); });
   run_completion_callbacks(/*is_committed=*/false);
@@ -443,7 +443,10 @@ void Transaction::rollback() {
   notification.reset();
   try {
     if (aborts && !is_initiator()) refuse();
-    if (needs_remote_rollback) (void)request_rollback();
+
+    // After a short outage, the leader would keep the branches of called services until the deadline.
+    if (needs_remote_rollback && !request_rollback() && !rollback_response_)
+      session_->on_next_connection(notify());
   } catch (const std::exception& failure) {
     core_.log(log_level::warning,
               fmt::format("{} will be rolled back at its deadline: {}", xid_, without_retry_advice(failure)));

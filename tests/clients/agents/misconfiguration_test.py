@@ -7,7 +7,8 @@ from conformance.branches import post
 from conformance.fixture import nightly
 from conformance.program import Database
 from processes import ROOT, wait_until
-from servers import Mariadb, Mysql, Postgres
+from replication import MariadbMember, MysqlMember
+from servers import SERVICE, Mariadb, Mysql, Postgres
 
 
 def documented_grants(server, user):
@@ -16,7 +17,7 @@ def documented_grants(server, user):
     on_postgres, on_mysql = re.findall(r"```sql\n(.*?)```", page, re.DOTALL)
     statements = (on_postgres if server.name == "postgres" else on_mysql).splitlines()
     if server.name == "mariadb":
-        del statements[0]
+        del statements[:2]
     return [re.sub(r"\w+;$", f"{user};", statement) for statement in statements]
 
 
@@ -110,6 +111,58 @@ class WrongDatabase(AgentTest):
         database.query("UPDATE vow_branch SET nonce = nonce + 1 WHERE branch = 'id'")
         self.wait_for_error(agent, "VOW-5170", database.url)
         wait_until("the resource is withdrawn", lambda: not agent.announced_resources())
+
+    def test_dropped_marker_table_is_a_finding(self):
+        database = Database(shared(Postgres))
+        self.agent(database)
+
+        database.query("DROP TABLE vow_xa")
+        wait_until("the scans fail", lambda: "vow_xa or vow_expiry has been dropped" in
+                   self.cluster.vow("status", exit_codes=(0, 1, 2)), interval=0.5)
+
+    def test_logical_replica_is_rejected(self):
+        server = Postgres(self.sandbox, durable=True, flags=["--wal_level=logical"])
+        primary, replica = Database(server), Database(shared(Postgres))
+        for database in (primary, replica):
+            create_tables(database)
+        primary.query("CREATE PUBLICATION everything FOR TABLE vow_branch")
+        replica.query(f"CREATE SUBSCRIPTION copy CONNECTION '{server.url(primary.name)}' PUBLICATION everything")
+        self.addCleanup(replica.query, "DROP SUBSCRIPTION copy")
+
+        agent = Agent(self.sandbox, self.cluster, {primary.name: replica.url})
+        self.wait_for_error(agent, "VOW-5133", replica.url, "allow_replica")
+
+    def assert_rejects_writable_replica(self, server_type, stops_applier):
+        primary = server_type(self.sandbox, durable=True, flags=server_type.replication_flags)
+        replica = primary.new_standby()
+        replica.start_receiving()
+        replica.query("mysql", "SET GLOBAL read_only = OFF")
+        wait_until("the replica is connected", primary.has_standby)
+
+        database = Database(primary)
+        self.agent(database).process.kill()
+        self.prepare(database).vote().commit()
+        wait_until("the replica has the branch", replica.prepared_branches)
+
+        if stops_applier:
+            replica.query("mysql", "STOP REPLICA SQL_THREAD")
+
+        url = replica.url(database.name, SERVICE)
+        agent = Agent(self.sandbox, self.cluster, {database.name: url})
+        self.wait_for_error(agent, "VOW-5133", url, "allow_replica")
+        wait_until("the agent's recovery has failed", lambda: "recovery_failing" in self.finding_kinds(), interval=0.5)
+        with self.assertRaises(AssertionError, msg="the agent has finished the replica's copy of the branch"):
+            wait_until("the copy is finished", lambda: not replica.prepared_branches(), timeout=12, interval=0.5)
+        self.assertTrue(primary.prepared_branches())
+
+        Agent(self.sandbox, self.cluster, {database.name: {"url": url, "allow_replica": True}}).wait_until_serving()
+
+    def test_writable_mysql_replica_is_rejected(self):
+        self.assert_rejects_writable_replica(MysqlMember, stops_applier=True)
+
+    @nightly
+    def test_writable_mariadb_replica_is_rejected(self):
+        self.assert_rejects_writable_replica(MariadbMember, stops_applier=False)
 
 
 class Privileges(AgentTest):

@@ -10,6 +10,8 @@ from processes import free_port, wait_until
 from replication import Pair
 from servers import Mariadb, Postgres
 
+RECOVERY_LOCK = int.from_bytes(b"vow.recv", "big")
+
 
 class Outages(AgentTest):
     def test_unreachable_databases_do_not_delay_the_start(self):
@@ -61,6 +63,21 @@ class Outages(AgentTest):
             wait_until("the resource is withdrawn", lambda: not serves_orders(), interval=0)
             orders.query("UPDATE vow_branch SET nonce = nonce - 1 WHERE branch = 'id'")
             wait_until("the resource is served again", serves_orders, interval=0)
+
+    def test_frozen_scan_of_another_process_delays_no_rollback(self):
+        database = Database(shared(Postgres))
+        self.agent(database)
+
+        # A process that freezes during a scan keeps this lock.
+        hold_lock = f"SELECT pg_advisory_lock({RECOVERY_LOCK}), pg_sleep(120)"
+        pool = self.enterContext(ThreadPoolExecutor(1))
+        self.addCleanup(database.query, f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query = '{hold_lock}'")
+        pool.submit(database.query, hold_lock)
+        wait_until("the lock is held", lambda: database.query(
+            f"SELECT 1 FROM pg_stat_activity WHERE query = '{hold_lock}' AND wait_event = 'PgSleep'"))
+
+        branch = self.prepare(database)
+        wait_until("the branch is rolled back", lambda: not branch.is_prepared(), interval=0.2)
 
     def test_branches_are_finished_although_a_table_lock_blocks_the_start(self):
         database = Database(shared(Postgres))

@@ -73,6 +73,7 @@ class Serving(AgentTest):
         databases = new_databases(Postgres, Mysql)
         self.agent(*databases)
         for database in databases:
+            self.assert_commits(database)  # Rows expire only after the log's first commit.
             open_rows = Rows(database, old_xid(self.cluster)[:30] + "a" * 10, state="prepared")
             barriers = Rows(database, old_xid(self.cluster)[:30] + "b" * 10)
             steps = Rows(database, old_xid(self.cluster), kind="step", deadline=RUNNING_SAGA)

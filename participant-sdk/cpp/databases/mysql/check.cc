@@ -7,6 +7,7 @@
 
 #include "participant-sdk/cpp/databases/doctor/schema_check.h"
 #include "participant-sdk/cpp/databases/mysql/branch_table.h"
+#include "participant-sdk/cpp/databases/mysql/error_mapping.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
 
 #include "vow/error.h"
@@ -255,6 +256,24 @@ std::vector<finding> check_settings(const Settings& variables, const std::string
   return findings;
 }
 
+std::optional<bool> is_replica(const sql::RunFunction& run) {
+  const std::string version = sql::text(run("SELECT VERSION()").rows.at(0).at(0));
+
+  // The primary of a replication group has channels too.
+  const char* const query = ServerVersion::parse(version).is_mariadb
+                                ? "SELECT variable_value FROM information_schema.global_status WHERE "
+                                  "variable_name = 'SLAVES_RUNNING'"
+                                : "SELECT COUNT(*) FROM performance_schema.replication_applier_status WHERE "
+                                  "channel_name NOT LIKE 'group_replication_%'";
+  try {
+    const sql::query_result channels = run(query);
+    return !channels.rows.empty() && sql::number(channels.rows[0].at(0)) > 0;
+  } catch (const sql::failure& cause) {
+    if (cause.info().code != code::table_access_denied) throw;
+    return std::nullopt;
+  }
+}
+
 std::vector<finding> check(Session& conn, const options& opts) {
   std::vector<finding> findings =
       check_settings(read_settings(conn), sql::text(conn.run("SELECT VERSION()").rows.at(0).at(0)), opts);
@@ -265,6 +284,12 @@ std::vector<finding> check(Session& conn, const options& opts) {
 
 std::vector<finding> diagnose(Session& conn, const options& opts) {
   std::vector<finding> findings = check(conn, opts);
+  if (is_replica([&](const std::string& query) { return conn.run(query); }).value_or(false)) {
+    findings.push_back(
+        {severity::warning, "VOW-5133", "the server is configured as a replica",
+         "connect to the primary, unless this is the active server of a circular replication"});
+  }
+
   check_tables(conn, findings);
   for (const sql::TableSchema* schema : sql::table_schemas) {
     for (finding& item : check_own_table(conn, *schema)) findings.push_back(std::move(item));

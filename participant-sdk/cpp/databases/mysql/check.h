@@ -3,10 +3,12 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "participant-sdk/cpp/databases/mysql/session.h"
+#include "participant-sdk/cpp/databases/sql/branch_table.h"
 
 #include "vow/doctor.h"
 #include "vow/mysql/options.h"
@@ -17,6 +19,10 @@ using Settings = std::map<std::string, std::string>;
 // Checks the global variables, and the number of `replicas`. `version` is the result of VERSION().
 [[nodiscard]] std::vector<finding> check_settings(const Settings& variables, const std::string& version,
                                                   const options& opts = {});
+
+// Returns whether the server replicates from a source, or nothing if the user may not see that. On MariaDB, it
+// misses a replica that is stopped.
+[[nodiscard]] std::optional<bool> is_replica(const sql::RunFunction& run);
 
 // Checks the settings and privileges. It opens none of the database's tables, which may be locked. `conn` must use
 // the same database and user as the branches. Throws if the server does not respond.

@@ -14,6 +14,7 @@ namespace vow::mysql {
 namespace code {
 inline constexpr unsigned null_value = 1048;
 inline constexpr unsigned duplicate_key = 1062;
+inline constexpr unsigned table_access_denied = 1142;
 inline constexpr unsigned no_such_table = 1146;
 inline constexpr unsigned lock_wait_timeout = 1205;
 inline constexpr unsigned deadlock = 1213;

@@ -63,9 +63,10 @@ bool Store::has_commits(std::uint32_t cluster_id) {
       "(select 1 from {1} where scope = {2} limit 1)",
       table(marker_schema), table(expiry_schema), scope_of(cluster_id, resource_));
 
-  bool is_found = false;
+  std::optional<bool> is_found;
   with_table("reading vow_xa", [&](const RunFunction& run) { is_found = !run(lookup).rows.empty(); });
-  return is_found;
+  if (!is_found) throw std::runtime_error("vow_xa or vow_expiry has been dropped; run `vow doctor --fix`");
+  return *is_found;
 }
 
 }  // namespace vow::sql

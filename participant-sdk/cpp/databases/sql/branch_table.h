@@ -102,7 +102,7 @@ class Store : public record::store {
   void register_resource(std::uint32_t cluster_id, std::int64_t id);
   // Commits a change to the row of the table ID. Returns false if the database has another ID, or none.
   [[nodiscard]] bool update_table_id_row(std::int64_t id);
-  // Returns true if vow_xa shows a commit of this resource in the cluster, or if such rows have expired.
+  // Returns true if vow_xa shows a commit of this resource in the cluster, or if such rows have expired. Throws if a table is missing.
   [[nodiscard]] bool has_commits(std::uint32_t cluster_id);
 
  protected:
