@@ -131,7 +131,7 @@ func (c *Client) Close() error {
 		if lease != nil {
 			last = append(last, session.Request{Method: "DELETE", Path: lease.path})
 		}
-		c.cluster.Close(last)
+		c.cluster.Close(last, c.branches.isEmpty())
 
 		for _, r := range resources {
 			r.db.Close()

@@ -39,6 +39,12 @@ func (t *branchTable) claim(name string, waiter *wire.Command) bool {
 	return !used
 }
 
+func (t *branchTable) isEmpty() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.inUse) == 0
+}
+
 func (t *branchTable) isInUse(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -45,9 +45,22 @@ func (t *transaction) rollBack(ctx context.Context, cause error) {
 
 	// Notify the leader, because the called services may have voted, and would otherwise hold their locks
 	// until the deadline. For a registered transaction, abort does that.
-	if t.initiator != nil && t.calls > 0 && !t.registered {
-		t.requestRollback(ctx, errs.Brief(cause))
+	if t.initiator != nil && t.calls > 0 && !t.registered && !t.requestRollback(ctx, errs.Brief(cause)) {
+		t.requestRollbackLater(ctx, errs.Brief(cause))
 	}
+}
+
+// requestRollbackLater repeats the request in the background until the deadline, because an outage may end sooner.
+func (t *transaction) requestRollbackLater(ctx context.Context, reason string) {
+	client, deadline := t.client, t.deadline
+	request := t.rollbackRequest(ctx, wire.Object{"reason": reason})
+	request.FailFast = false
+
+	client.workers.Go(func() {
+		ctx, cancel := context.WithDeadline(client.ctx, deadline)
+		defer cancel()
+		_, _ = client.cluster.Decide(ctx, request)
+	})
 }
 
 // requestRollback reports whether the transaction is certain to be rolled back.

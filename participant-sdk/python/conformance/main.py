@@ -85,14 +85,8 @@ class Bank:
         self.locks: dict[str, vow.Lock] = {}
         self.sources: dict[tuple[str, ...], Source] = {}
 
-        self.transfer = self.database.tcc(
-            "transfer",
-            lambda connection, payload: self.execute(connection, payload["try"]),
-            lambda connection, payload: self.execute(connection, payload["confirm"]),
-            lambda connection, payload: self.execute(connection, payload["cancel"]),
-        )
-        register_step = self.database.step("apply", compensate=self.compensate_step)
-        register_step(self.execute_step)
+        if "BANK_XA_ONLY" not in os.environ:
+            self.register_callbacks()
         client.saga(name)(run_saga)
 
         # Start first, because the check may wait for a table whose lock waits for a prepared branch.
@@ -102,6 +96,16 @@ class Bank:
         except vow.Error as error:
             if not error.retryable:  # the first use repeats the check
                 raise
+
+    def register_callbacks(self) -> None:
+        self.transfer = self.database.tcc(
+            "transfer",
+            lambda connection, payload: self.execute(connection, payload["try"]),
+            lambda connection, payload: self.execute(connection, payload["confirm"]),
+            lambda connection, payload: self.execute(connection, payload["cancel"]),
+        )
+        register_step = self.database.step("apply", compensate=self.compensate_step)
+        register_step(self.execute_step)
 
     def execute(self, connection: Any, statements: list[str]) -> None:
         span = trace.get_current_span().get_span_context()

@@ -4,6 +4,7 @@
 #include <iostream>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <sstream>
 
 #include <Poco/Environment.h>
@@ -207,13 +208,21 @@ class Bank {
  public:
   template <class Resource>
   Bank(vow::client& client, std::unique_ptr<Resource> opened)
-      : client_(client),
-        run_in_branch_(
-            [&db = *opened](vow::tx& tx, const Var& sql) { execute_all(db, tx, db.enlist(tx), sql); }),
-        transfer_(opened->tcc("transfer", Callback{*opened, "try"}, Callback{*opened, "confirm"},
-                              Callback{*opened, "cancel"})) {
-    vow::resource& target = *opened;
-    opened->saga_step(
+      : client_(client), run_in_branch_([&db = *opened](vow::tx& tx, const Var& sql) {
+          execute_all(db, tx, db.enlist(tx), sql);
+        }) {
+    if (!Environment::has("BANK_XA_ONLY")) register_callbacks(*opened);
+    resource_ = std::move(opened);
+    saga_ = client.define_saga(resource_->name(), run_saga);
+  }
+
+  template <class Resource>
+  void register_callbacks(Resource& opened) {
+    transfer_.emplace(opened.tcc("transfer", Callback{opened, "try"}, Callback{opened, "confirm"},
+                                 Callback{opened, "cancel"}));
+
+    vow::resource& target = opened;
+    opened.saga_step(
         "apply",
         [&target](auto&& db, const vow::branch_info& info, std::string& output) {
           const auto input = parse_object(info.input);
@@ -224,8 +233,6 @@ class Bank {
         [&target](auto&& db, const vow::branch_info& info, std::string& output) {
           execute_all(target, info, db, parse(output));
         });
-    resource_ = std::move(opened);
-    saga_ = client.define_saga(resource_->name(), run_saga);
   }
 
   void serve(HTTPServerRequest& request, HTTPServerResponse& response, const Object& work) {
@@ -276,7 +283,7 @@ class Bank {
       if (!work.optValue("ignore", false)) throw;
     }
 
-    if (work.has("tcc")) transfer_(tx, to_json(work.get("tcc")));
+    if (work.has("tcc")) transfer_.value()(tx, to_json(work.get("tcc")));
     if (const auto saga = work.getObject("saga"))
       tx.start_saga(to_json(saga->get("saga")), to_json(saga->get("input")));
     if (const auto call = work.getObject("call")) call_service(tx, *call, sticky);
@@ -397,7 +404,7 @@ class Bank {
   vow::client& client_;
   std::unique_ptr<vow::resource> resource_;
   const std::function<void(vow::tx&, const Var&)> run_in_branch_;
-  const vow::action transfer_;
+  std::optional<vow::action> transfer_;
   vow::saga_registration saga_;
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<vow::lock>> locks_;  // guarded by mutex_

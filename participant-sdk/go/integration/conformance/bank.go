@@ -91,6 +91,10 @@ func openBank(ctx context.Context, client *vow.Client, name, address string) (b 
 		return nil, err
 	}
 
+	if os.Getenv("BANK_XA_ONLY") != "" {
+		return b, nil
+	}
+
 	b.transfer, err = vow.RegisterTCC(ctx, b.resource, "transfer", vow.TCC[transfer]{
 		Try:     func(ctx context.Context, t *transfer) error { return b.execAll(ctx, t.Try) },
 		Confirm: func(ctx context.Context, t transfer) error { return b.execAll(ctx, t.Confirm) },

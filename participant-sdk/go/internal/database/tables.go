@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -104,8 +105,9 @@ func (db *DB) EnsureTableID(ctx context.Context) error {
 
 // ReadTableID returns the ID of vow_branch, or -1 if it is missing.
 func (db *DB) ReadTableID(ctx context.Context, conn *sqlconn.Conn) (int64, error) {
-	query := fmt.Sprintf("select nonce from %s where xid = '%s' and branch = 'id' limit 1",
-		db.TableName("vow_branch"), tableIDXID)
+	// Query even a table that has not been found, because MySQL hides it from a user without privileges.
+	table := cmp.Or(db.TableName("vow_branch"), "vow_branch")
+	query := fmt.Sprintf("select nonce from %s where xid = '%s' and branch = 'id' limit 1", table, tableIDXID)
 	rows, err := conn.Query(ctx, query)
 	switch {
 	case err != nil && !dialect.IsMissingTable(err):

@@ -50,6 +50,7 @@ type resolutions struct {
 	Resolutions    []struct{ Action, Message string }
 	KeepRows       bool  `json:"keep_rows"`
 	FinishedBefore int64 `json:"finished_before"`
+	WantsTableID   bool  `json:"wants_table_id"`
 }
 
 // Options configures the recovery of a database.
@@ -75,6 +76,8 @@ type scanner struct {
 	firstSeen map[string]time.Time // for databases that report no ages
 	failures  map[string]string    // the errors of the last scan, by branch name
 	positions map[uint64]string    // the xid after which the expiry continues, by cluster ID
+
+	wantsTableID bool // the leader has asked for it
 }
 
 // scanResult is the summary of the responses to all pages of a listing.
@@ -161,8 +164,8 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 	var tableID int64
 	err = s.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
 		barriers, err = s.listBarriers(ctx, conn, current.ClusterID)
-		if err == nil && s.ExpectsTableID.Load() {
-			tableID, err = s.ReadTableID(ctx, conn)
+		if err == nil {
+			tableID, err = s.tableID(ctx, conn)
 		}
 		return err
 	})
@@ -193,6 +196,20 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 
 	repeatSoon = result.repeatSoon || hasBacklog || hasOnePhaseBacklog || hasInboxBacklog
 	return repeatSoon, errors.Join(outboxErr, err, onePhaseErr, inboxErr)
+}
+
+// tableID returns the ID of vow_branch, -1 if it is missing, or 0 if nothing needs it.
+func (s *scanner) tableID(ctx context.Context, conn *sqlconn.Conn) (int64, error) {
+	if s.ExpectsTableID.Load() {
+		return s.ReadTableID(ctx, conn)
+	}
+	if !s.wantsTableID {
+		return 0, nil
+	}
+
+	// Ignore an error, because a service without actions may lack the privilege to read it.
+	id, _ := s.ReadTableID(ctx, conn)
+	return id, nil
 }
 
 // finishAbandoned resolves the branches that have reached the minimum age, and reports whether it has tried to
@@ -284,6 +301,10 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 		}
 		result.keepRows = result.keepRows || response.KeepRows
 		result.finishedBefore = min(result.finishedBefore, response.FinishedBefore)
+		if response.WantsTableID && !s.wantsTableID {
+			s.wantsTableID = true
+			result.repeatSoon = true
+		}
 
 		// Execute the resolutions, which are in the order of the page.
 		for i := range min(len(batch), len(response.Resolutions)) {

@@ -103,7 +103,8 @@ func (c *Client) Renew() {
 }
 
 // Close sends the remaining reports and the last requests, and ends the session. The workers must have stopped.
-func (c *Client) Close(last []Request) {
+// Unless isOrderly, the session expires, and so the leader takes the process for a dead one.
+func (c *Client) Close(last []Request, isOrderly bool) {
 	defer c.transport.CloseIdleConnections()
 	s := c.current
 	if s == nil {
@@ -118,7 +119,9 @@ func (c *Client) Close(last []Request) {
 	for _, r := range last {
 		_ = c.send(ctx, s.endpoint, r, nil) // best effort: whatever the request ends also expires
 	}
-	c.closeSession(s, s.endpoint)
+	if isOrderly {
+		c.closeSession(s, s.endpoint)
+	}
 }
 
 // Session returns the current session, waiting for one until ctx ends.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import itertools
 import math
 import os
@@ -143,6 +144,8 @@ class Coordinator:
         self._superseded: set[int] = set()
         self._known_epoch: dict[str, int] | None = None
         self._unclosed: list[Session] = []  # the sessions that have ended here, but maybe not on the leader
+        self._deferred: collections.deque[tuple[str, object]] = collections.deque(maxlen=1000)  # see send_later()
+        self._closes_sessions = True
 
         self._changed = threading.Condition()
         self._is_awaited = False  # true if a caller has found no session since the last backoff
@@ -226,6 +229,10 @@ class Coordinator:
                 raise fail("in_doubt", name, cause or self.last_failure.message)
             time.sleep(0.02)
 
+    def send_later(self, path: str, body: object) -> None:
+        """Posts a request once, as soon as there is a session. Drops the oldest one if too many are waiting."""
+        self._deferred.append((path, body))
+
     def check_open(self) -> None:
         if self.closed:
             raise misuse("the client is closed", "call Client.close() only after all work has finished")
@@ -248,8 +255,10 @@ class Coordinator:
             log.info("replacing the session at %s: %s", session.channel.endpoint, cause.message)
         session.channel.close()
 
-    def close(self, timeout: float) -> None:
+    def close(self, timeout: float, *, is_orderly: bool = True) -> None:
+        """Unless the close `is_orderly`, the session expires, and so the leader takes the process for a dead one."""
         with self._changed:
+            self._closes_sessions = is_orderly
             self.closed = True
             self._changed.notify_all()
         self.replace(self.current)
@@ -278,8 +287,9 @@ class Coordinator:
                 log.warning("cannot open a session with the Vow cluster: %s", self.last_failure.message)
             self._back_off(next(delays))
 
-        for unclosed in reversed(self._unclosed):
-            unclosed.close()
+        if self._closes_sessions:
+            for unclosed in reversed(self._unclosed):
+                unclosed.close()
 
     def _back_off(self, delay: float) -> None:
         """Sleeps for the delay, but only briefly if a caller needs a session."""
@@ -359,6 +369,9 @@ class Coordinator:
             self._on_session()
             self._close_replaced(session)
             while session.is_current:
+                while self._deferred and session.is_current:
+                    session.request("POST", *self._deferred.popleft())
+
                 reply = session.poll()
                 if reply.code != "ok":
                     # A poll that another thread has interrupted is no reason for a backoff.

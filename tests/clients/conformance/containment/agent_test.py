@@ -5,6 +5,7 @@ from conformance.containment.scenarios import MODES, TIMEOUT_MS, ContainmentTest
 from conformance.expiry_test import RUNNING_SAGA, Rows, old_xid, xid
 from conformance.fixture import background, for_each_sdk, nightly
 from conformance.health_test import FINDING_TIMEOUT, resources_with
+from conformance.program import Database, Program
 from conformance.sdks import PYTHON
 from conformance.transfers import MESSAGES
 from processes import wait_until
@@ -55,6 +56,20 @@ class DeadService(ContainmentTest):
 
         self.on_servers(scenario)
 
+    def test_service_without_actions_reveals_an_agent_in_another_database(self):
+        def scenario(bank, service):
+            name, right, wrong = "orders", Database(service.database.server), Database(service.database.server)
+            misplaced = start_agent(bank, name, wrong)
+
+            Program(bank.sandbox, self.sdk, bank.cluster, right, {"BANK_NAME": name, "BANK_XA_ONLY": "1"})
+            wait_until("the agent is rejected", lambda: "VOW-5170" in misplaced.errors(), interval=0.3)
+            self.assertEqual(resources_with(bank, "barrier_table_changed"), set())
+
+            misplaced.process.kill()
+            start_agent(bank, name, right)
+
+        self.on_servers(scenario)
+
 
 @nightly
 class CallbacksPython(ContainmentTest):
@@ -86,6 +101,20 @@ class CallbacksPython(ContainmentTest):
 
             service.start()
             self.assertEqual(saga.wait(starter, saga_id).get("state"), "completed")
+
+        self.on_servers(scenario)
+
+    def test_agent_does_not_hide_an_action_that_has_not_voted(self):
+        def scenario(bank, service):
+            start_agent(bank, service.name, service.database)
+            transfer = bank.transfer(["tcc", "tcc"], [bank.add(self.sdk, "sqlite"), service])
+            trap = service.trap("after", MESSAGES["try_commit"], service.kill)
+            self.assert_outcome(transfer.run(), "rolled_back")
+            trap.wait()
+
+            wait_until("the resource is abandoned", lambda: service.name in resources_with(bank, "resource_abandoned"),
+                       FINDING_TIMEOUT, interval=0.3)
+            service.start()
 
         self.on_servers(scenario)
 

@@ -150,6 +150,22 @@ class Outage(ContainmentTest):
 
         self.on_servers(scenario, ["postgres"])
 
+    def test_rollback_is_repeated_after_a_short_outage(self):
+        def scenario(bank, service):
+            initiator = bank.add(self.sdk, "sqlite", {"BANK_COORDINATOR_TIMEOUT_MS": "500"})
+            with undecided(bank.transfer(MODES, [initiator, service]), fail=True) as running:
+                # Close the session, as its replacement does after a short outage. The leader then does not retire it.
+                sessions = initiator.sessions()
+                initiator.network.partition()
+                for session in sessions:
+                    bank.cluster.leader().call(f"sessions/{session}", method="DELETE")
+            self.assert_outcome(running.result(), "rolled_back")
+
+            initiator.network.heal()
+            service.database.wait_until_unlocked(account=0)
+
+        self.on_servers(scenario, ["postgres"])
+
     @nightly
     def test_option_sets_the_timeout_from_the_start(self):
         bank = self.new_bank()

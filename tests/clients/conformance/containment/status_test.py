@@ -1,6 +1,4 @@
 """The resources that `vow status` remembers across a restart of the leader."""
-import signal
-
 from conformance.branches import Branch
 from conformance.containment.agent_test import start_agent
 from conformance.containment.scenarios import ContainmentTest, nightly_except
@@ -20,6 +18,30 @@ from vow.postgres import Postgres
 client = vow.Client()
 database = Postgres(client, "script", sys.argv[1])
 client.run(lambda _: database.connection().execute("UPDATE account SET reserved = 0"), "script")
+"""
+
+# Closes its client while a transaction has a TCC branch that has not voted.
+HASTY_SCRIPT = """
+import os
+import sys
+import threading
+
+import vow
+from vow.postgres import Postgres
+
+client = vow.Client()
+reserve = Postgres(client, "hasty", sys.argv[1]).tcc("reserve", *[lambda connection, payload: None] * 3)
+has_tried = threading.Event()
+
+def work(_):
+    reserve(1)
+    has_tried.set()
+    threading.Event().wait()
+
+threading.Thread(target=client.run, args=(work, "hasty"), daemon=True).start()
+has_tried.wait()
+client.close(timeout=0.1)
+os._exit(0)
 """
 
 
@@ -102,16 +124,22 @@ class NotAbandonedPython(ContainmentTest):
 
         self.on_servers(scenario, ["postgres"])
 
+    def run_script(self, bank, script):
+        database = Database(servers().database("postgres"))
+        environment = inherited_environment() | {"VOW_ENDPOINTS": bank.cluster.addresses(self.sdk.listener)}
+        bank.sandbox.run("script", [self.sdk.command[0], "-c", script, database.url], environment=environment)
+
+    def test_close_during_a_transaction_is_a_finding(self):
+        def scenario(bank, _):
+            self.run_script(bank, HASTY_SCRIPT)
+            wait_until("the resource is abandoned", lambda: "hasty" in resources_with(bank, "resource_abandoned"),
+                       interval=0.5)
+
+        self.on_servers(scenario, ["postgres"])
+
     def test_normal_exit_leaves_no_finding(self):
         def scenario(bank, witness):
-            server = servers().database("postgres")
-            environment = inherited_environment() | {"VOW_ENDPOINTS": bank.cluster.addresses(self.sdk.listener)}
-            bank.sandbox.run("script", [self.sdk.command[0], "-c", SCRIPT, Database(server).url], environment=environment)
-
-            agent = start_agent(bank, "stopped", Database(server))
-            agent.process.signal(signal.SIGTERM)
-            self.assertEqual(agent.process.wait(), 0)
-
+            self.run_script(bank, SCRIPT)
             self.assert_only_witness_is_abandoned(bank, witness)
 
         self.on_servers(scenario, ["postgres"])

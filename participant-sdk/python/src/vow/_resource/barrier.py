@@ -11,6 +11,7 @@ from collections.abc import Container, Sequence
 from typing import Any, NamedTuple
 
 from .._drivers.link import Link
+from .._errors import Error
 from .._names import MAX_TERM, Preparation, Xid
 from .markers import Markers
 from .tables import Tables
@@ -111,7 +112,7 @@ class Rows:
 
     def ensure_table_id(self) -> None:
         """Creates the table and its permanent row, by which the leader notices a dropped or a second table."""
-        if self._read_id() == _MISSING_ID:
+        if self._read_id(self._table) == _MISSING_ID:
             nonce = Preparation.random(_ID_XID, "id").nonce
             self._tables.query(
                 "inserting the ID of vow_branch",
@@ -120,12 +121,22 @@ class Rows:
             )
         self.has_id = True
 
-    def table_id(self) -> int:
-        """Returns the ID, -1 if it is missing, or 0 if the resource has no actions or steps."""
-        return self._read_id() if self.has_id else 0
+    def table_id(self, is_wanted: bool) -> int:
+        """Returns the ID, or -1 if it is missing. Without actions or steps, it returns 0 unless the ID `is_wanted`."""
+        if self.has_id:
+            return self._read_id(self._table)
+        if not is_wanted:
+            return 0
 
-    def _read_id(self) -> int:
-        rows = self._query(f"select nonce from {self._table} where {_key(_ID_XID, 'id')} limit 1")
+        # Such a resource may lack the privilege to read the table. MySQL then hides it, so only a query can tell
+        # whether it is missing.
+        try:
+            return self._read_id(self._tables.find("vow_branch") or "vow_branch")
+        except Error:
+            return 0
+
+    def _read_id(self, table: str) -> int:
+        rows = self._query(f"select nonce from {table} where {_key(_ID_XID, 'id')} limit 1")
         return int(rows[0][0]) if rows else _MISSING_ID
 
     def list_open(self, cluster_id: int, actions: Container[str]) -> list[tuple[str, int, bool]]:

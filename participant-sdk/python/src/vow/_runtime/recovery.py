@@ -40,6 +40,7 @@ class Recovery:
         self._scheduler = scheduler
         self._database = database
         self._errors: dict[str, str] = {}  # the errors of the previous scan, by branch name
+        self._wants_table_id = False  # the leader has asked for it
         self._positions: dict[int, str] = {}  # the xid after which the expiry continues, by cluster ID
         self._failovers = 0
         self._due = threading.Event()
@@ -104,7 +105,7 @@ class Recovery:
         return reply.body if reply.code == "ok" else None
 
     def _scan(self) -> bool:
-        """Returns true after a repair or a new error, and while expired rows remain."""
+        """Returns true after a repair, a new error or a new request for the table ID, and while expired rows remain."""
         database = self._database
         errors: dict[str, str] = {}
 
@@ -117,13 +118,14 @@ class Recovery:
             prepared = database.list_prepared()
 
         database.open()
-        table_id = database.rows.table_id()
+        table_id = database.rows.table_id(self._wants_table_id)
         found = self._describe(prepared + database.list_tried(self._coordinator.cluster_id))
         outbox, outbox_error = self._report_outbox()
 
         # Send the listing in pages, at least one, and execute the leader's resolutions.
         bounds: list[int] = []
         keep_rows = False
+        wanted_table_id = self._wants_table_id
         for number, start in enumerate(range(0, len(found) or 1, _PAGE_SIZE), start=1):
             end = start + _PAGE_SIZE
             page = found[start:end]
@@ -133,6 +135,7 @@ class Recovery:
                 return False
 
             keep_rows |= response["keep_rows"]
+            self._wants_table_id |= response.get("wants_table_id", False)
             bounds.append(response["finished_before"])
             repaired |= self._resolve(page, response["resolutions"], errors)
             _warn_of_stuck_branches(page, response["resolutions"])
@@ -143,7 +146,7 @@ class Recovery:
         has_backlog = self._expire(keep_rows, min(bounds))
         if outbox_error:
             raise outbox_error
-        return repaired or has_new_error or has_backlog
+        return repaired or has_new_error or has_backlog or self._wants_table_id != wanted_table_id
 
     def _finish_old_branches(self, prepared: list[Listed], errors: dict[str, str]) -> bool:
         """Returns true if it has finished a branch. It sends no request while all branches are young or in use."""

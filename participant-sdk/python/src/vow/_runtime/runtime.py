@@ -41,12 +41,13 @@ class Runtime:
     def close(self, timeout: float) -> None:
         self.scheduler.drain(timeout)
         self.shared.close()
+        leaves_branches = self.scheduler.has_branches_in_use
         self.scheduler.stop()
 
         # The last reports need the session.
         self._reports.close(1)
         self.locks.close()
-        self.coordinator.close(1)
+        self.coordinator.close(1, is_orderly=not leaves_branches)
 
         with self._mutex:
             for recovery in self._recoveries.values():

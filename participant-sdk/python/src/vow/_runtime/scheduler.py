@@ -52,6 +52,10 @@ class Scheduler:
                 self._workers[name] = Workers(name, max_threads)
             return self._workers[name]
 
+    @property
+    def has_branches_in_use(self) -> bool:
+        return bool(self._in_use)
+
     def is_in_use(self, key: Hashable) -> bool:
         return key in self._in_use
 

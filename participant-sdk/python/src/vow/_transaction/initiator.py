@@ -163,6 +163,11 @@ class Initiator(Attempt):
         try:
             return self._request("rollback", lambda _: request, until, fails_in_outage=self._state is State.ABORTED)
         except Error:
+            # After a short outage, the leader would keep the branches of called services until the deadline.
+            if self._state is State.ABORTED:
+                self.runtime.coordinator.send_later(
+                    f"/v1/transactions/{self.xid}/rollback", request | {"wait_finished_ms": 0}
+                )
             return {"verdict": "unknown"}
 
     def _ended(self, error: BaseException | None) -> BaseException | None:
