@@ -12,6 +12,7 @@ from conformance.stateless.scenarios import (StatelessTest, await_agents, await_
                                              for_each_stateless_sdk, kill_agent, probes, restart_agent)
 from conformance.transfers import MESSAGES
 from processes import wait_until
+from servers import VOW, output_of
 
 # A scan takes no branch that is younger than 3 s, so only a command or the participant itself meets this limit.
 WITHOUT_A_SCAN_S = 2
@@ -118,6 +119,20 @@ class Agents(StatelessTest):
         for database, name in ((service.database, f"{service.name}x"), (initiator.database, service.name)):
             program = Program(sandbox, self.sdk, bank.cluster, database, {"BANK_NAME": name})
             self.assert_not_registered(Branch(bank, service), program)
+
+    @on_each_database
+    def test_former_database_of_a_resource_cannot_vote(self, bank, _, service):
+        former = Database(service.database.server)
+        output_of(VOW, "doctor", "--fix", "--db", former.url, exit_codes=(0, 2))
+        name, cluster_id, scope = service.database.query("SELECT name, cluster_id, scope FROM vow_resource")
+        former.query(f"INSERT INTO vow_resource (name, cluster_id, scope) VALUES ('{name}', {cluster_id}, {scope});"
+                     "INSERT INTO vow_branch (xid, branch, nonce, kind, action, state, created_at, deadline) "
+                     f"VALUES ('{'0' * 40}', 'id', 7, 'id', '', 'permanent', 0, 0)")
+
+        program = Program(self.other_bank(service).sandbox, self.sdk, bank.cluster, former, {"BANK_NAME": name})
+        error = Branch(bank, service).call(program)
+        self.assertEqual((error or {}).get("code"), "VOW-2129")
+        self.assertEqual(former.server.prepared_branches(), [])
 
     @nightly
     def test_other_server_fails_at_the_prepare(self):

@@ -25,6 +25,7 @@ class Work:
         self.branch = names.branch_name(path, resource)
         self.nonce = 1 + secrets.randbelow(names.MAX_NONCE)
         self.xid = None
+        self.table_id = None
         self.has_message_without_xid = False
         self._resources = contextlib.ExitStack()
 
@@ -63,7 +64,20 @@ class Work:
         with contextlib.suppress(*DRIVER_ERRORS):
             self._connection.close()
 
+    def _read_table_id(self):
+        """Leaves the ID unset in a database without an agent, where a local commit is still possible."""
+        try:
+            row = self.execute(f"select nonce from vow_branch where xid = '{'0' * 40}' and branch = 'id' limit 1").fetchone()
+        except DRIVER_ERRORS as error:
+            if not self._is_missing_table(error):
+                raise
+        else:
+            self.table_id = row and row[0]
+
     def _marker_key(self):
+        if not self.table_id:
+            raise self._not_registered()
+
         scope = (f"select scope from vow_resource where name = '{self.resource}' "
                  f"and cluster_id = {names.cluster(self.xid)} limit 1")
         return f"({scope}), {names.deadline_ms(self.xid)}, '{self.xid}', '{self.branch}'"
@@ -96,6 +110,7 @@ class PostgresWork(Work):
     def begin(self):
         try:
             self._open(self._deadline)
+            self._read_table_id()
             [setting] = self.execute("show synchronous_commit").fetchone()
             self._durable = "remote_apply" if setting == "remote_apply" else "on"
             self.execute(f"begin; set local lock_timeout = 2000; set local vow.nonce = '{self.nonce}'")
@@ -141,6 +156,10 @@ class PostgresWork(Work):
 
         if "SyncRepWaitForLSN" in sources:
             raise psycopg.errors.QueryCanceled("the wait for a synchronous standby was cancelled")
+
+    @staticmethod
+    def _is_missing_table(error):
+        return error.sqlstate == "42P01"
 
     def _is_retryable(self, error):
         return _sqlstate(error).startswith(self._RETRYABLE)
@@ -188,6 +207,7 @@ class MysqlWork(Work):
         """Begins a branch if there is an xid, and otherwise a local transaction."""
         try:
             self._open(self._deadline)
+            self._read_table_id()
             if self.xid and not self._detaches_on_prepare():
                 raise fail("xa_unsupported", self.resource, "a session without xa_detach_on_prepare")
 
@@ -234,6 +254,10 @@ class MysqlWork(Work):
 
     def _detaches_on_prepare(self):
         return self.execute("SHOW SESSION VARIABLES LIKE 'xa_detach_on_prepare'").fetchone() == ("xa_detach_on_prepare", "ON")
+
+    @staticmethod
+    def _is_missing_table(error):
+        return _number(error) == 1146
 
     @staticmethod
     def _is_lost(error):
