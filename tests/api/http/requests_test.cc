@@ -49,7 +49,7 @@ std::vector<InvalidCase> invalid_votes() {
        "unknown field \"sesion\"; did you mean \"session\"?"},
       {"strange", "POST", votes, replaced(valid_vote, "\"branch\":\"a\"", R"("branch":"a","colour":1)"),
        "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, vote_kind, session, "
-       "enlistment, needs_instance"},
+       "enlistment, needs_instance, table_id"},
       {"null", "POST", votes, nonce("null"), "nonce: expected " + nonces + ", got null"},
       {"text", "POST", votes, nonce("\"7\""), "nonce: expected " + nonces + ", got \"7\""},
       {"boolean", "POST", votes, nonce("true"), "nonce: expected " + nonces + ", got true"},
@@ -82,7 +82,7 @@ std::vector<InvalidCase> invalid_votes() {
        "\"nonsense\""},
       {"parameter", "POST", votes + "?colour=1", valid_vote,
        "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, vote_kind, session, "
-       "enlistment, needs_instance"},
+       "enlistment, needs_instance, table_id"},
   };
 }
 

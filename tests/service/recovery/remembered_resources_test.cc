@@ -365,11 +365,11 @@ TEST_F(RememberedResourcesTest, AgentDoesNotHideTheBarrierRowsOfADeadService) {
 TEST_F(RememberedResourcesTest, ExpiredBarrierRowIsAFindingWithoutAnExpiredSession) {
   wire::FoundBranch row = found_branch(coordinator().transactions().begin(1)->xid, "-t");
   row.state = wire::FoundState::in_use;
-  serve_as_agent();
+  const txn::SessionNumber agent = serve_as_agent();
 
   for (int scan = 0; scan < 4; ++scan) {
     send_scan(agent_scan(7, {row}));
-    serve_as_agent();
+    poll(agent);
     node.advance(4'000);
   }
   EXPECT_THAT(findings(), Contains(HasSubstr("An agent cannot finish them")));
