@@ -43,6 +43,23 @@ class Features(StatelessTest):
         self.assert_catalog_error(with_fault(trap, lambda: transfer.run(attempts=12)), "local_commit_unknown")
         self.assertEqual(bank.check()[transfer], "committed")
 
+    @nightly
+    @on_postgres
+    def test_connections_to_the_coordinator_are_reused(self, bank, initiator, service):
+        connections = set()
+
+        def record(channel, connection, data, _is_request):
+            if channel == "coordinator":
+                connections.add(connection)
+            return data
+
+        initiator.network.filter = record
+        for _ in range(10):
+            self.assert_outcome(bank.transfer(["xa", "xa"], [initiator, service]).run(), "committed")
+        initiator.network.heal()
+
+        self.assertIn(len(connections), range(1, 4))
+
     @on_each_database
     def test_message_has_the_xid_even_if_it_precedes_the_begin(self, _, initiator, service):
         topic = Topic()

@@ -1,6 +1,8 @@
 """Requests to the coordinator: the choice of a route, repetitions, and the rule for outages."""
+import collections
 import http.client
 import json
+import select
 import ssl
 import threading
 import time
@@ -31,6 +33,16 @@ def _interpret(status, body):
     return rejection | {"message": body["message"]}
 
 
+def _is_open(connection):
+    """An idle connection becomes readable only when the node closes it."""
+    if connection.sock is None:
+        return False
+
+    poller = select.poll()
+    poller.register(connection.sock, select.POLLIN)
+    return not poller.poll(0)
+
+
 class Coordinator:
     def __init__(self, endpoints, ca_file=None, token=None):
         credentials = {"Authorization": f"Bearer {token}"} if token else {}
@@ -41,6 +53,7 @@ class Coordinator:
         self._position = 0  # of the route to try next
         self._down_since = self._last_failure = None
         self._probing = threading.Lock()
+        self._idle = collections.defaultdict(list)  # connections, by endpoint
 
     def request(self, path, body, until, repeat_on=()):
         """Returns the response, or None if there is none by the monotonic time `until`."""
@@ -122,6 +135,15 @@ class Coordinator:
             return None
 
     def _connect(self, endpoint, timeout):
+        """Returns an idle connection, or a new one."""
+        with self._lock:
+            while self._idle[endpoint]:
+                connection = self._idle[endpoint].pop()
+                if _is_open(connection):
+                    connection.sock.settimeout(timeout)
+                    return connection
+                connection.close()
+
         if self._tls:
             return http.client.HTTPSConnection(endpoint, timeout=timeout, context=self._tls)
         return http.client.HTTPConnection(endpoint, timeout=timeout)
@@ -135,8 +157,11 @@ class Coordinator:
             else:
                 connection.request("POST", path, json.dumps(body).encode(), headers | {"Content-Type": "application/json"})
             response = connection.getresponse()
-            return _interpret(response.status, json.loads(response.read()))
+            result = _interpret(response.status, json.loads(response.read()))
         except (OSError, http.client.HTTPException, ValueError, KeyError, TypeError):
-            return None
-        finally:
             connection.close()
+            return None
+
+        with self._lock:
+            self._idle[endpoint].append(connection)
+        return result
