@@ -106,7 +106,7 @@ void add_participants(CLI::App& app, Context& context) {
 
   const auto flags = std::make_shared<ParticipantFlags>();
   CLI::App* retire = subcommand_adder(*group, context, flags)(
-      "retire", "Forget a resource whose service is gone for good; this releases no lock",
+      "retire", "Forget a resource whose service was removed permanently; this releases no lock",
       "vow participants retire orders-db --reason 'the service is deleted'", retire_resource);
   retire->add_option("resource", flags->resource, "Resource name")->required()->option_text("NAME");
   as_admin_action(retire, context);

@@ -142,7 +142,7 @@ void add_abandoned_resource(const std::string& resource, const ScanNeed& need, s
       fmt::format("{} may have prepared branches that keep rows locked: {}.", resource, cause),
       fmt::format(
           "Start its service again, or `vow agent` with `serve = true` for its database. If the service "
-          "is gone for good, run `vow participants retire {}` as described in "
+          "was removed permanently, run `vow participants retire {}` as described in "
           "docs/operate/runbooks/retire-a-service.md.",
           resource))
       .__set_resource(resource);
