@@ -94,9 +94,8 @@ Agent::Agent(const AgentConfig& settings, client_options options) {
   client& owner = parts_->owner;
 
   for (const auto& [resource_name, url] : settings.databases) {
-    if (settings.served.contains(resource_name)) {
-      const bool allows_replica = settings.allowed_replicas.contains(resource_name);
-      parts_->served[resource_name] = serve_database(owner, resource_name, url, allows_replica);
+    if (const auto serving = settings.served.find(resource_name); serving != settings.served.end()) {
+      parts_->served[resource_name] = serve_database(owner, resource_name, url, serving->second);
     }
     if (settings.routes.empty()) continue;
 

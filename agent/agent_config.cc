@@ -1,6 +1,7 @@
 #include "agent/agent_config.h"
 
 #include <algorithm>
+#include <chrono>
 #include <fstream>
 #include <sstream>
 #include <utility>
@@ -9,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include "common/base/strings.h"
+#include "common/base/units.h"
 #include "common/errors/did_you_mean.h"
 #include "coordinator/server/config/config_keys.h"
 #include "coordinator/server/named_service.h"
@@ -20,6 +22,8 @@ namespace vow::agent {
 namespace {
 
 constexpr const char* see_agent_guide = "See docs/operate/agent.md.";
+// The rows reject late duplicates, so they must outlast any pause of a service.
+constexpr std::chrono::seconds min_retention{60};
 
 // The settings of one table, such as [kafka.main].
 struct SettingsTable {
@@ -132,7 +136,7 @@ class AgentConfigReader {
   }
 
   void read_database(const SettingsTable& table, bool has_routes) {
-    if (!check_fields(table, {"url", "password_file", "serve", "allow_replica"})) return;
+    if (!check_fields(table, {"url", "password_file", "serve", "allow_replica", "retention"})) return;
     if (!table.has("url")) {
       return add_conflict(table.origin, table.name() + " has no url",
                           "Set it, as in postgresql://orders@db/orders.");
@@ -155,22 +159,32 @@ class AgentConfigReader {
     const std::string name = table.name().substr(table.prefix.find('.') + 1);
     resolved.databases[name] = *std::move(url);
 
-    if (table.value("allow_replica") == "true") {
-      resolved.allowed_replicas.insert(name);
-    } else if (table.has("allow_replica") && table.value("allow_replica") != "false") {
-      add_invalid(table, "allow_replica", "expected true or false");
-    }
-
+    const ServingOptions options = read_serving_options(table);
     if (table.value("serve") == "true") {
       const std::string problem = check_resource_name(name);
       if (!problem.empty()) add_invalid(table, "serve", problem);
-      resolved.served.insert(name);
+      resolved.served[name] = options;
     } else if (table.has("serve") && table.value("serve") != "false") {
       add_invalid(table, "serve", "expected true or false");
     } else if (!has_routes) {
       add_conflict(table.origin, table.name() + " is not used",
                    "Set serve = true to finish its branches, or add [[routes]] to relay its messages.");
     }
+  }
+
+  ServingOptions read_serving_options(const SettingsTable& table) {
+    ServingOptions options{.allows_replica = table.value("allow_replica") == "true"};
+    if (table.has("allow_replica") && !options.allows_replica && table.value("allow_replica") != "false") {
+      add_invalid(table, "allow_replica", "expected true or false");
+    }
+
+    if (table.has("retention")) {
+      options.retention = std::chrono::milliseconds(parse_duration_ms(table.value("retention")).value_or(0));
+      if (options.retention < min_retention) {
+        add_invalid(table, "retention", "expected a duration of at least 60s, such as 24h");
+      }
+    }
+    return options;
   }
 
   void read_kafka(const SettingsTable& table) {

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -11,6 +10,7 @@
 #include "common/base/result.h"
 #include "coordinator/server/config/service_settings.h"
 #include "participant-sdk/cpp/inspection/database_url.h"
+#include "participant-sdk/cpp/inspection/serving_options.h"
 
 namespace vow::agent {
 
@@ -40,8 +40,7 @@ struct AgentConfig {
   std::string log_level = "info";
   std::string log_format = "text";
   std::map<std::string, DatabaseUrl> databases{};  // by resource
-  std::set<std::string> served{};                  // the resources with `serve = true`
-  std::set<std::string> allowed_replicas{};        // the resources with `allow_replica = true`
+  std::map<std::string, ServingOptions> served{};  // the resources with `serve = true`
   config::ServiceConfigs services{};
   std::map<std::string, KafkaConfig> kafka{};
   std::vector<RouteConfig> routes{};  // if there are none, no messages are relayed

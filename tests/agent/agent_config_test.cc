@@ -19,6 +19,7 @@ using agent::RouteConfig;
 using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
+using ::testing::Key;
 using ::testing::Not;
 
 class AgentConfigFile : public ::testing::Test {
@@ -63,7 +64,7 @@ TEST_F(AgentConfigFile, ServesWithoutRoutesAsInTheGuide) {
   ASSERT_EQ(errors_of(example), "");
 
   const AgentConfig settings = *resolve(example);
-  EXPECT_THAT(settings.served, ElementsAre("orders-db", "stock-db"));
+  EXPECT_THAT(settings.served, ElementsAre(Key("orders-db"), Key("stock-db")));
   EXPECT_TRUE(settings.routes.empty());
 }
 
@@ -71,6 +72,15 @@ TEST_F(AgentConfigFile, RejectsADatabaseThatIsNeitherServedNorRelayed) {
   const std::string table = "[databases.orders-db]\nurl = 'postgresql://db/orders'\n";
   for (const char* line : {"", "serve = false\n"})
     EXPECT_THAT(errors_of(table + line), AllOf(HasSubstr("is not used"), HasSubstr("serve = true")));
+}
+
+TEST_F(AgentConfigFile, AcceptsARetentionOfAtLeastAMinute) {
+  const std::string table = "[databases.orders-db]\nurl = 'postgresql://db/orders'\nserve = true\n";
+  EXPECT_EQ(resolve(table)->served.at("orders-db").retention, std::chrono::hours(1));
+  EXPECT_EQ(resolve(table + "retention = '24h'")->served.at("orders-db").retention, std::chrono::hours(24));
+
+  for (const char* line : {"retention = '59s'", "retention = 'long'"})
+    EXPECT_THAT(errors_of(table + line), HasSubstr("at least 60s"));
 }
 
 TEST_F(AgentConfigFile, RelaysWithoutServingAsInTheGuide) {

@@ -70,7 +70,7 @@ TEST_F(AgentMonitor, AgentStartsWithoutDatabaseAndClusterAndNamesTheDatabase) {
   AgentConfig settings;
   settings.listen = address_;
   settings.databases["orders-db"] = *parse_database_url("postgresql://orders:s3cret@" + closed + "/orders");
-  settings.served.insert("orders-db");
+  settings.served["orders-db"] = {};
 
   client_options options;
   options.endpoints = {closed};

@@ -226,7 +226,8 @@ class MysqlFamily(Server):
 class Mariadb(MysqlFamily):
     name, list_prepared = "mariadb", "XA RECOVER FORMAT='SQL'"
     _user = unprivileged("mysql")
-    _server_privileges = {SERVICE: ["PROCESS ON *.*"], RECOVERY: ["PROCESS ON *.*"], DUMPER: ["SELECT ON mysql.proc"]}
+    _server_privileges = {SERVICE: ["PROCESS, REPLICA MONITOR ON *.*"],  # the second for the agent
+                          RECOVERY: ["PROCESS ON *.*"], DUMPER: ["SELECT ON mysql.proc"]}
 
     def _common_flags(self, data):
         return ["--no-defaults", f"--datadir={data}/data", f"--tmpdir={data}", "--skip-name-resolve",

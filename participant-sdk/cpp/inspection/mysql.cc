@@ -36,7 +36,9 @@ void require_mysql_primary(sql::connection& conn) {
   if (!is_replica) {
     throw misuse({.code = "VOW-5133",
                   .message = "this user cannot see whether the server is a replica",
-                  .remedy = "GRANT SELECT ON performance_schema.replication_applier_status TO the user",
+                  .remedy =
+                      "GRANT SELECT ON performance_schema.replication_applier_status TO the user, or on "
+                      "MariaDB, GRANT REPLICA MONITOR ON *.*",
                   .xid = {}});
   }
   if (*is_replica) throw writable_replica();
@@ -44,14 +46,17 @@ void require_mysql_primary(sql::connection& conn) {
 
 }  // namespace
 
-ServerAccess mysql_database(const DatabaseUrl& url, bool allows_replica) {
+ServerAccess mysql_database(const DatabaseUrl& url, const std::optional<ServingOptions>& serving) {
   const sql::connect_function open = mysql::adapt([url] { return connect_to_mysql(url); });
-  const sql::connect_function connect = [open, allows_replica] {
+  const sql::connect_function connect = [open, serving] {
     std::unique_ptr<sql::connection> conn = open();
-    if (!allows_replica) require_mysql_primary(*conn);
+    if (serving && !serving->allows_replica) require_mysql_primary(*conn);
     return conn;
   };
-  return {std::make_unique<mysql::Server>(connect, mysql::options()), connect};
+
+  mysql::options options;
+  if (serving) options.retention = serving->retention;
+  return {std::make_unique<mysql::Server>(connect, options), connect};
 }
 
 }  // namespace vow

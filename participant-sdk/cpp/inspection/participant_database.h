@@ -15,6 +15,7 @@
 #include "participant-sdk/cpp/databases/sql/values.h"  // IWYU pragma: export
 #include "participant-sdk/cpp/inspection/branch_mode.h"
 #include "participant-sdk/cpp/inspection/database_url.h"
+#include "participant-sdk/cpp/inspection/serving_options.h"
 
 #include "vow/branch.h"
 #include "vow/database.h"
@@ -126,10 +127,12 @@ void discard_prepared_branches(sqlite3* copy);
 // Returns the error for a replica that accepts writes. It has the primary's table ID, and in MySQL its prepared branches.
 [[nodiscard]] misuse writable_replica();
 
-// Factories defined in separate files, so that each driver's headers are included only once. Without
-// `allows_replica`, each new connection throws writable_replica() if the database receives the changes of another.
-[[nodiscard]] ServerAccess postgres_database(const DatabaseUrl& url, bool allows_replica = true);
-[[nodiscard]] ServerAccess mysql_database(const DatabaseUrl& url, bool allows_replica = true);
+// Factories defined in separate files, so that each driver's headers are included only once. With the options
+// of an agent that serves the database, each new connection checks that it has not reached a replica.
+[[nodiscard]] ServerAccess postgres_database(const DatabaseUrl& url,
+                                             const std::optional<ServingOptions>& serving = std::nullopt);
+[[nodiscard]] ServerAccess mysql_database(const DatabaseUrl& url,
+                                          const std::optional<ServingOptions>& serving = std::nullopt);
 [[nodiscard]] std::unique_ptr<ParticipantDatabase> sqlite_database(const DatabaseUrl& url);
 
 }  // namespace vow

@@ -37,14 +37,17 @@ void require_no_subscription(sql::connection& conn) {
 
 }  // namespace
 
-ServerAccess postgres_database(const DatabaseUrl& url, bool allows_replica) {
+ServerAccess postgres_database(const DatabaseUrl& url, const std::optional<ServingOptions>& serving) {
   const sql::connect_function open = postgres::adapt([url] { return connect_to_postgres(url); });
-  const sql::connect_function connect = [open, allows_replica] {
+  const sql::connect_function connect = [open, serving] {
     std::unique_ptr<sql::connection> conn = open();
-    if (!allows_replica) require_no_subscription(*conn);
+    if (serving && !serving->allows_replica) require_no_subscription(*conn);
     return conn;
   };
-  return {std::make_unique<postgres::Server>(connect, postgres::options()), connect};
+
+  postgres::options options;
+  if (serving) options.retention = serving->retention;
+  return {std::make_unique<postgres::Server>(connect, options), connect};
 }
 
 }  // namespace vow

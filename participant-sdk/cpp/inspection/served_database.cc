@@ -32,7 +32,8 @@ bool prevents_serving(const finding& item) {
 
 class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
  public:
-  AgentDatabase(client& owner, std::string resource_name, const DatabaseUrl& url, bool allows_replica);
+  AgentDatabase(client& owner, std::string resource_name, const DatabaseUrl& url,
+                const ServingOptions& options);
   ~AgentDatabase() override;
 
   [[nodiscard]] ServingStatus status() const override;
@@ -82,12 +83,12 @@ class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
 };
 
 AgentDatabase::AgentDatabase(client& owner, std::string resource_name, const DatabaseUrl& url,
-                             bool allows_replica)
+                             const ServingOptions& options)
     : core_(owner.core()),
       name_(std::move(resource_name)),
       url_(url.redacted),
-      adapter_(url.kind == DatabaseUrl::Kind::mysql ? mysql_database(url, allows_replica).adapter
-                                                    : postgres_database(url, allows_replica).adapter) {
+      adapter_(url.kind == DatabaseUrl::Kind::mysql ? mysql_database(url, options).adapter
+                                                    : postgres_database(url, options).adapter) {
   store_.require_registration();
   adapter_->attach(name_, [core = core_.get()] { core->on_connected(); });
   core_->add({name_, *adapter_, no_actions_, has_actions_, this});
@@ -318,8 +319,8 @@ void AgentDatabase::set_condition(const Condition& current) {
 }  // namespace
 
 std::unique_ptr<ServedDatabase> serve_database(client& owner, const std::string& resource_name,
-                                               const DatabaseUrl& url, bool allows_replica) {
-  return std::make_unique<AgentDatabase>(owner, resource_name, url, allows_replica);
+                                               const DatabaseUrl& url, const ServingOptions& options) {
+  return std::make_unique<AgentDatabase>(owner, resource_name, url, options);
 }
 
 }  // namespace vow

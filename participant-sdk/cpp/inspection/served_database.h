@@ -15,6 +15,7 @@
 #include <string>
 
 #include "participant-sdk/cpp/inspection/database_url.h"
+#include "participant-sdk/cpp/inspection/serving_options.h"
 
 #include "vow/client.h"
 
@@ -39,8 +40,9 @@ class ServedDatabase {
 };
 
 // Starts to serve a resource in PostgreSQL, MySQL or MariaDB, and does not wait for the database. The client
-// must have client_options::is_agent. `allows_replica` accepts a server that applies the changes of another.
+// must have client_options::is_agent.
 [[nodiscard]] std::unique_ptr<ServedDatabase> serve_database(client& owner, const std::string& resource_name,
-                                                             const DatabaseUrl& url, bool allows_replica);
+                                                             const DatabaseUrl& url,
+                                                             const ServingOptions& options);
 
 }  // namespace vow

@@ -1,6 +1,8 @@
 """A misconfigured agent names the database and the remedy, serves its other databases, and confirms nothing wrongly."""
+import contextlib
 import re
 
+from address import Address
 from agent import Agent
 from agents.fixture import AgentTest, create_tables, shared
 from conformance.branches import post
@@ -17,7 +19,7 @@ def documented_grants(server, user):
     on_postgres, on_mysql = re.findall(r"```sql\n(.*?)```", page, re.DOTALL)
     statements = (on_postgres if server.name == "postgres" else on_mysql).splitlines()
     if server.name == "mariadb":
-        del statements[:2]
+        statements[:2] = re.findall(r"`(GRANT .*?;)`", page)
     return [re.sub(r"\w+;$", f"{user};", statement) for statement in statements]
 
 
@@ -70,6 +72,7 @@ class WrongDatabase(AgentTest):
             self.assertTrue(committed.is_prepared() and rolled_back.is_prepared())
             agent.process.kill()  # On MySQL, its scans would list the branches of the next round.
 
+    @nightly
     def test_first_agent_on_the_wrong_database_does_not_hide_a_dead_service(self):
         orders, wrong = Database(shared(Postgres)), Database(shared(Postgres))
         create_tables(orders)
@@ -132,20 +135,21 @@ class WrongDatabase(AgentTest):
         agent = Agent(self.sandbox, self.cluster, {primary.name: replica.url})
         self.wait_for_error(agent, "VOW-5133", replica.url, "allow_replica")
 
-    def assert_rejects_writable_replica(self, server_type, stops_applier):
+    def primary_with_writable_replica(self, server_type):
         primary = server_type(self.sandbox, durable=True, flags=server_type.replication_flags)
         replica = primary.new_standby()
         replica.start_receiving()
         replica.query("mysql", "SET GLOBAL read_only = OFF")
         wait_until("the replica is connected", primary.has_standby)
+        return primary, replica
 
+    def assert_rejects_stopped_replica(self, server_type):
+        primary, replica = self.primary_with_writable_replica(server_type)
         database = Database(primary)
         self.agent(database).process.kill()
         self.prepare(database).vote().commit()
         wait_until("the replica has the branch", replica.prepared_branches)
-
-        if stops_applier:
-            replica.query("mysql", "STOP REPLICA SQL_THREAD")
+        replica.query("mysql", "STOP REPLICA SQL_THREAD")
 
         url = replica.url(database.name, SERVICE)
         agent = Agent(self.sandbox, self.cluster, {database.name: url})
@@ -157,12 +161,33 @@ class WrongDatabase(AgentTest):
 
         Agent(self.sandbox, self.cluster, {database.name: {"url": url, "allow_replica": True}}).wait_until_serving()
 
+    @nightly
     def test_writable_mysql_replica_is_rejected(self):
-        self.assert_rejects_writable_replica(MysqlMember, stops_applier=True)
+        self.assert_rejects_stopped_replica(MysqlMember)
 
     @nightly
     def test_writable_mariadb_replica_is_rejected(self):
-        self.assert_rejects_writable_replica(MariadbMember, stops_applier=False)
+        self.assert_rejects_stopped_replica(MariadbMember)
+
+    @nightly
+    def test_address_that_begins_to_lead_to_a_replica_is_withdrawn(self):
+        primary, replica = self.primary_with_writable_replica(MysqlMember)
+        database = Database(primary)
+        address = self.enterContext(contextlib.closing(Address()))
+        address.lead_to(primary.port)
+        url = database.url.replace(f":{primary.port}/", f":{address.port}/")
+        agent = Agent(self.sandbox, self.cluster, {database.name: url})
+        agent.wait_until_serving()
+        self.prepare(database).vote()
+        wait_until("the replica has the branch", replica.prepared_branches)
+
+        address.disconnect()
+        address.lead_to(replica.port)
+        self.wait_for_error(agent, "VOW-5133", url)
+        wait_until("the resource is withdrawn", lambda: not agent.announced_resources())
+
+        address.lead_to(primary.port)
+        agent.wait_until_serving()
 
 
 class Privileges(AgentTest):
@@ -193,7 +218,7 @@ class Privileges(AgentTest):
             database.query("".join(others))
 
             agent = Agent(self.sandbox, self.cluster, {database.name: url})
-            self.wait_for_error(agent, url, "XA_RECOVER_ADMIN" if server_type is Mysql else "vow_branch")
+            self.wait_for_error(agent, url, "XA_RECOVER_ADMIN" if server_type is Mysql else "REPLICA MONITOR")
             database.query(first)
             agent.wait_until_serving()
             self.assert_commits(database)

@@ -5,8 +5,9 @@ NAMES = ("agent-0", "agent-1")
 
 
 class Agents:
-    def __init__(self, system, environment):
+    def __init__(self, system, environment, settings):
         self._system, self._environment = system, environment
+        self._settings = settings  # of each database
         self.by_name = {}
         for name in NAMES:
             self._deploy(name)
@@ -19,7 +20,7 @@ class Agents:
 
     def _deploy(self, name):
         system = self._system
-        urls = {service.name: service.database.url
-                for server in system.agent_servers() for service in system.services_on(server)}
-        self.by_name[name] = Agent(system.sandbox, system.cluster, urls, name=name, environment=self._environment)
+        databases = {service.name: self._settings | {"url": service.database.url}
+                     for server in system.agent_servers() for service in system.services_on(server)}
+        self.by_name[name] = Agent(system.sandbox, system.cluster, databases, name=name, environment=self._environment)
         self.by_name[name].wait_until_serving()

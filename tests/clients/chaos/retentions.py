@@ -15,6 +15,7 @@ AUDIT_FLAGS = ("--since=100s",)
 
 # For the conformance programs, and for the banks of examples/frameworks.
 ENVIRONMENT = {"BANK_RETENTION_MS": str(SECONDS * 1000), "RETENTION_SECONDS": str(SECONDS)}
+AGENT_SETTINGS = {"retention": f"{SECONDS}s"}
 
 INBOX_RETENTION_SECONDS = 14 * 24 * 3600
 

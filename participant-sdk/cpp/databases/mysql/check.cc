@@ -261,15 +261,13 @@ std::optional<bool> is_replica(const sql::RunFunction& run) {
 
   // The primary of a replication group has channels too.
   const char* const query = ServerVersion::parse(version).is_mariadb
-                                ? "SELECT variable_value FROM information_schema.global_status WHERE "
-                                  "variable_name = 'SLAVES_RUNNING'"
-                                : "SELECT COUNT(*) FROM performance_schema.replication_applier_status WHERE "
+                                ? "SHOW ALL SLAVES STATUS"
+                                : "SELECT 1 FROM performance_schema.replication_applier_status WHERE "
                                   "channel_name NOT LIKE 'group_replication_%'";
   try {
-    const sql::query_result channels = run(query);
-    return !channels.rows.empty() && sql::number(channels.rows[0].at(0)) > 0;
+    return !run(query).rows.empty();
   } catch (const sql::failure& cause) {
-    if (cause.info().code != code::table_access_denied) throw;
+    if (cause.info().code != code::table_access_denied && cause.info().code != code::privilege_missing) throw;
     return std::nullopt;
   }
 }

@@ -20,8 +20,8 @@ using Settings = std::map<std::string, std::string>;
 [[nodiscard]] std::vector<finding> check_settings(const Settings& variables, const std::string& version,
                                                   const options& opts = {});
 
-// Returns whether the server replicates from a source, or nothing if the user may not see that. On MariaDB, it
-// misses a replica that is stopped.
+// Returns whether the server replicates from a source, or nothing if the user may not see that. A replica that
+// is stopped counts too.
 [[nodiscard]] std::optional<bool> is_replica(const sql::RunFunction& run);
 
 // Checks the settings and privileges. It opens none of the database's tables, which may be locked. `conn` must use

@@ -18,6 +18,7 @@ inline constexpr unsigned table_access_denied = 1142;
 inline constexpr unsigned no_such_table = 1146;
 inline constexpr unsigned lock_wait_timeout = 1205;
 inline constexpr unsigned deadlock = 1213;
+inline constexpr unsigned privilege_missing = 1227;
 inline constexpr unsigned no_such_savepoint = 1305;  // also reported for a missing procedure
 inline constexpr unsigned xa_unknown = 1397;         // XAER_NOTA
 inline constexpr unsigned xa_wrong_state = 1399;     // XAER_RMFAIL

@@ -2,6 +2,7 @@
 import collections
 import functools
 
+from chaos import retentions
 from chaos.agents import Agents
 from chaos.checkers import CHECKERS
 from chaos.history import Operation
@@ -47,7 +48,8 @@ class Bank:
             system.services.append(program)
 
         if options.agents:
-            system.agents = Agents(system, self._environment)
+            settings = retentions.AGENT_SETTINGS if options.short_retentions else {}
+            system.agents = Agents(system, self._environment, settings)
             self.checkers += (lock_time,)
 
     def next_operation(self, chooser):

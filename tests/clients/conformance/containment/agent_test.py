@@ -56,6 +56,7 @@ class DeadService(ContainmentTest):
 
         self.on_servers(scenario)
 
+    @nightly_except(PYTHON)
     def test_service_without_actions_reveals_an_agent_in_another_database(self):
         def scenario(bank, service):
             name, right, wrong = "orders", Database(service.database.server), Database(service.database.server)
