@@ -3,6 +3,7 @@ package integration
 import (
 	"context"
 	"database/sql"
+	"io"
 	"log/slog"
 	"net/http"
 	"os"
@@ -49,6 +50,27 @@ func TestOutageFailsNewRequestsButNotTheWaitForAnOutcome(t *testing.T) {
 	defer cancel()
 	_, err = s.WaitForOutcome(ctx, xid)
 	expectError(t, err, context.DeadlineExceeded)
+}
+
+// An orderly close would tell the leader that the process has left no branch behind.
+func TestCloseDuringATransactionLetsTheSessionExpire(t *testing.T) {
+	t.Parallel()
+	hasSession := func(process string) bool {
+		response := vow.Must(http.Get("http://" + os.Getenv("VOW_ENDPOINTS") + "/v1/sessions"))
+		defer response.Body.Close()
+		return strings.Contains(string(vow.Must(io.ReadAll(response.Body))), `"`+process+`"`)
+	}
+
+	process := uniqueName()
+	s := startService(t, vow.Config{Process: process})
+	expectError(t, s.Run(background, "withdraw", s.withdraw), nil)
+
+	_ = s.Run(background, "withdraw", func(ctx context.Context) error {
+		expectError(t, s.withdraw(ctx), nil)
+		return s.Client.Close()
+	})
+	expect(t, "a session after the close", hasSession(process), true)
+	waitUntil(t, "the session has expired", func() bool { return !hasSession(process) })
 }
 
 // Phase two and the monitor each keep a session.
