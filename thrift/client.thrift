@@ -207,8 +207,8 @@ struct Vote {
    */
   8: optional bool needs_instance,
   /**
-   * With `needs_instance`: the ID of the table vow_branch in the database of the branch. If the cluster knows the resource
-   * under another ID, the resource counts as unserved.
+   * Required with `needs_instance`: the ID of the table vow_branch in the database of the branch. Unless the cluster knows
+   * the resource under this ID, the resource counts as unserved.
    */
   9: optional i64 table_id,
 }
@@ -630,11 +630,6 @@ struct Command {
   7: optional RunTask run,
   /** W3C trace context of the saga step, or of the commit or rollback request if this leader received it. */
   8: optional string traceparent,
-  /**
-   * True for the rollback of a branch that was voted without a session. Such a voter has prepared in a database that
-   * an agent has registered, so an agent needs no other evidence that it looks for the branch in the right place.
-   */
-  9: optional bool is_stateless,
   /** Set for a branch that register_branch has added. `preparation` is then opaque. */
   30: optional BranchTask registered,
 }
@@ -772,8 +767,8 @@ struct ReconcileRequest {
   /** True if the process can finish only `xa` branches. Its scan then changes no finding about other stuck branches. */
   12: optional bool is_agent,
   /**
-   * For an agent: true if its database shows no commit of the resource. If the resource's service sends no `table_id`,
-   * the database may then be another one, and the scan clears no finding.
+   * For an agent: true if its database shows no recent commit of the resource. If the resource's service sends no
+   * `table_id`, the database may then be another one, and the scan clears no finding.
    */
   13: optional bool lacks_commits,
 }
@@ -823,6 +818,11 @@ struct ReconcileResponse {
    * actions, so that the leader notices an agent in another database.
    */
   5: optional bool wants_table_id,
+  /**
+   * For an agent: true if the resource's services or stateless participants have sent the same `table_id`. A branch that
+   * is missing from the agent's database is then not prepared elsewhere.
+   */
+  6: optional bool is_confirmed,
 }
 
 // Operators

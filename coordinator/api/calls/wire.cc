@@ -155,6 +155,9 @@ txn::SessionNumber to_session(std::int64_t number) {
 }
 
 Result<txn::Vote, std::string> from_wire(wire::Vote& from) {
+  if (from.needs_instance && from.table_id == 0)
+    return Failure{std::string("a vote with needs_instance must have the table_id of its database")};
+
   return txn::Vote{.xid = to_xid(from.xid),
                    .preparation = preparation(from.branch, from.nonce),
                    .resource = std::move(from.resource),
@@ -334,7 +337,6 @@ wire::PollResponse to_wire(const services::PollResponse& from) {
     command.attempt = static_cast<std::int32_t>(item.attempt & 0x7fffffff);
 
     if (!item.traceparent.empty()) command.__set_traceparent(item.traceparent);
-    if (item.is_stateless) command.__set_is_stateless(true);
     if (item.branch) command.__set_registered(*item.branch);
     if (item.run) command.__set_run(*item.run);
     if (item.step) command.__set_step(*item.step);

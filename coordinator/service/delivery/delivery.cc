@@ -25,14 +25,6 @@ void Delivery::enqueue(const txn::Instruction& instruction, std::uint64_t now_ms
 
   enqueue(instruction.xid, instruction.preparation, instruction.action, instruction.resource, now_ms,
           instruction.session);
-
-  // Only a rollback tells whether its voter had a session, because a commit may be from an earlier term.
-  if (instruction.action == txn::Action::rollback && instruction.session == txn::SessionNumber())
-    mark_stateless(instruction.xid, instruction.preparation);
-}
-
-void Delivery::mark_stateless(const txn::Xid& xid, const WorkKey& key) {
-  table_[table_.find(xid, key)].is_stateless = true;
 }
 
 void Delivery::enqueue(const txn::Xid& xid, const WorkKey& key, txn::Action action,

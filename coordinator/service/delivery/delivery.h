@@ -77,8 +77,6 @@ class Delivery : public DeliveryState {
   // Queues a command for any kind of work. `voter` is the preferred session, if any. Idempotent.
   void enqueue(const txn::Xid& xid, const WorkKey& key, txn::Action action, const std::string& resource,
                std::uint64_t now_ms, txn::SessionNumber voter = {});
-  // Sets Command::is_stateless for a queued rollback.
-  void mark_stateless(const txn::Xid& xid, const WorkKey& key);
   // Passes a run of a saga to the next instance: immediately the first time, and later after a backoff.
   void fail_run(const txn::Xid& xid, const RunKey& run, std::string error, std::uint64_t now_ms);
   void cancel(const txn::Xid& xid);  // keeps the steps of the transaction's sagas

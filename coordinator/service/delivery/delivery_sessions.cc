@@ -209,7 +209,6 @@ void Delivery::dispatch(Session& session) {
     ++record.attempts;
     commands.push_back(
         {record.action, record.xid, record.key, resources_[record.resource].name, record.attempts});
-    commands.back().is_stateless = record.is_stateless;
   }
 
   consume_budget(count);

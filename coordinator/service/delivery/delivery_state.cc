@@ -49,6 +49,11 @@ std::size_t DeliveryState::instance_count(const std::string& name) const {
   return number ? resources_[*number].instances.size() : 0;
 }
 
+bool DeliveryState::has_commands(const std::string& name) const {
+  const auto number = resources_.find(name);
+  return number && !resources_[*number].backlog.empty();
+}
+
 std::size_t DeliveryState::agent_count(const std::string& name) const {
   const auto number = resources_.find(name);
   return number ? resources_[*number].agents : 0;

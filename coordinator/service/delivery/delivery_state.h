@@ -80,6 +80,7 @@ class DeliveryState {
   // Returns the resource of the pending command, or null if there is none.
   [[nodiscard]] const std::string* find_resource(const txn::Xid& xid, const WorkKey& key) const;
   [[nodiscard]] std::size_t instance_count(const std::string& name) const;
+  [[nodiscard]] bool has_commands(const std::string& name) const;
   // Returns the number of the instances that are agents.
   [[nodiscard]] std::size_t agent_count(const std::string& name) const;
   // Returns true if an instance of the resource can execute the command for this work.

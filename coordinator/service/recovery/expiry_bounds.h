@@ -32,6 +32,8 @@ class ExpiryBounds {
   [[nodiscard]] std::uint64_t finished_before(const std::string& resource) const {
     return complete_.of(resource);
   }
+  // Returns the resources whose result is held back by an overdue transaction, with those results.
+  [[nodiscard]] const std::map<std::string, std::uint64_t>& overdue() const { return complete_.earlier; }
 
  private:
   struct Bounds {

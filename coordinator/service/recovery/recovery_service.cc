@@ -72,7 +72,7 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
   wire::ReconcileResponse response;
   if (request.scan.is_agent) response.__set_wrong_database(false);  // Its absence means release 0.1.0.
   response.keep_rows = leader_.machine.restore_info().is_recovering;
-  response.finished_before = static_cast<std::int64_t>(expiry_bounds_.finished_before(request.scan.resource));
+  response.finished_before = static_cast<std::int64_t>(finished_before(request.scan));
 
   std::vector<Ruling> rulings;
   for (const wire::FoundBranch& found : request.scan.branches) {
@@ -93,8 +93,52 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
   if (!is_recorded) leader_.ledger.count_rejection(Limit::scan_reports);
 
   const ScanReport* const report = reports_.find(request.scan.resource);
-  if (report != nullptr && report->is_pinned && !request.scan.is_agent) response.__set_wants_table_id(true);
+  if (report == nullptr) return response;
+
+  if (request.scan.is_agent) {
+    const bool is_known = request.scan.table_id == report->table_id && !report->is_known_by_commits;
+    response.__set_is_confirmed(is_known && report->is_confirmed);
+  } else if (report->is_pinned) {
+    response.__set_wants_table_id(true);
+  }
   return response;
+}
+
+// Barrier rows do not name their resource, so the resources that share a table expire each other's rows.
+std::uint64_t RecoveryService::finished_before(const wire::ReconcileRequest& scan) const {
+  std::uint64_t bound = expiry_bounds_.finished_before(scan.resource);
+  if (scan.table_id <= 0) return bound;
+
+  for (const auto& [resource, other_bound] : expiry_bounds_.overdue()) {
+    const ScanReport* const other = reports_.find(resource);
+    if (other != nullptr && other->table_id == scan.table_id) bound = std::min(bound, other_bound);
+  }
+  return bound;
+}
+
+std::optional<txn::Xid> RecoveryService::find_uncommitted(const std::string& resource) const {
+  std::optional<txn::Xid> found;
+  const auto visit = [&](const txn::Xid& xid, const txn::Transaction& transaction) {
+    if (transaction.state == txn::State::committing) return;
+    for (const txn::OpenBranch& branch : transaction.branches) {
+      if (branch.resource == resource && branch.state == txn::OpenBranch::BranchState::prepared) found = xid;
+    }
+  };
+  const txn::OpenTransactions& open = transactions_.open();
+  for (std::size_t page = 0; page < open.page_count() && !found; ++page) open.for_each_in_page(page, visit);
+
+  const registered::Table& table = leader_.machine.registered();
+  for (std::size_t slot = 0; slot < table.slots() && !found; ++slot) {
+    const registered::Transaction* const transaction = table.at(slot);
+    if (transaction == nullptr || transaction->state == registered::State::committing) continue;
+
+    // A rollback may be waiting only for the branches of other resources.
+    if (transaction->is_concluded() && !leader_.delivery.has_commands(resource)) continue;
+    for (const registered::Branch& branch : transaction->branches) {
+      if (branch.resource == resource) found = transaction->xid;
+    }
+  }
+  return found;
 }
 
 void RecoveryService::retire(const std::string& resource, Callback<void> done) {
@@ -102,6 +146,17 @@ void RecoveryService::retire(const std::string& resource, Callback<void> done) {
     done(reject(Code::invalid,
                 fmt::format("{} is still served; stop the processes that `vow participants` lists for it",
                             vow::quoted(resource))));
+    return;
+  }
+
+  // The agent of another database would confirm the rollback. A commit needs its marker, and so fails there.
+  const ScanReport* const report = reports_.find(resource);
+  const bool is_database_known = report != nullptr && report->is_confirmed;
+  if (const auto xid = is_database_known ? find_uncommitted(resource) : std::nullopt) {
+    done(reject(Code::invalid,
+                fmt::format("{} still has a prepared branch of {}; finish it with an agent or a service on "
+                            "its present database, or see `vow tx show`",
+                            vow::quoted(resource), to_string(*xid))));
     return;
   }
 

@@ -44,6 +44,9 @@ class RecoveryService final : private RecoveryState {
 
   [[nodiscard]] ScanNeed need_from_now() const { return {leader_.monotonic_ms(), leader_.clock_ms()}; }
   [[nodiscard]] Presence presence_of(const std::string& resource) const;
+  [[nodiscard]] std::uint64_t finished_before(const wire::ReconcileRequest& scan) const;
+  // Returns a transaction that has a prepared branch of the resource, and may still have to roll it back.
+  [[nodiscard]] std::optional<txn::Xid> find_uncommitted(const std::string& resource) const;
   void sweep_soon();
   void replicate();
   void sweep();

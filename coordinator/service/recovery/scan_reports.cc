@@ -186,7 +186,11 @@ void ScanReports::require_scan(const std::string& resource, const ScanNeed& need
 
   ScanReport& report = it->second;
   report.is_active = true;
-  report.need = need;
+
+  // An unmet need keeps its age, or a process that crashes repeatedly would postpone the finding forever.
+  if (!report.need) report.need = need;
+  if (report.need->lost_process.empty()) report.need->lost_process = need.lost_process;
+  report.need->clock_ms = need.clock_ms;
   report.pending.meets_need = false;  // the scan in progress has listed its branches too early
 }
 
@@ -204,12 +208,15 @@ bool ScanReports::rejects_agent(const wire::ReconcileRequest& scan, std::uint64_
 
 bool ScanReports::rejects_voter(const std::string& resource, std::int64_t table_id, std::uint64_t now_ms) {
   const auto it = reports_.find(resource);
-  if (it == reports_.end()) return false;
+  if (it == reports_.end() || it->second.table_id == 0) return true;  // The instances may be elsewhere.
 
   ScanReport& report = it->second;
-  if (report.table_id == 0 || report.table_id == table_id) return false;
-  report.misplaced_vote_at_ms = now_ms;
-  return true;
+  if (report.table_id != table_id) {
+    report.misplaced_vote_at_ms = now_ms;
+    return true;
+  }
+  report.is_confirmed = true;
+  return false;
 }
 
 bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,

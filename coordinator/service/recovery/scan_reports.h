@@ -66,7 +66,7 @@ struct OutboxScan {
 // The moment since which a resource may have prepared branches that no process knows.
 struct ScanNeed {
   std::uint64_t at_ms = 0;
-  std::uint64_t clock_ms = 0;  // the same moment on the term clock, which xids use
+  std::uint64_t clock_ms = 0;  // the latest such moment, on the term clock, which xids use
   std::string lost_process{};  // set if the cause is an expired session
 };
 
@@ -106,7 +106,7 @@ struct ScanReport {
   } writes;
   std::int64_t table_id = 0;         // the latest valid one, or -1 if the service lacks the ID of its agent
   bool is_pinned = false;            // an agent has reported a table ID, so the resource is never released
-  bool is_confirmed = false;         // a service has reported a table ID
+  bool is_confirmed = false;         // a service or a voter has reported the table ID
   bool is_known_by_commits = false;  // its service sends no table ID
   // The agent of the latest scan, if nothing shows that its database is the service's.
   std::string unproven_agent;
@@ -168,7 +168,7 @@ class ScanReports {
                             std::uint64_t now_ms);
   // Returns true, and notes the agent, if the scan is an agent's and has another table ID than the resource.
   [[nodiscard]] bool rejects_agent(const wire::ReconcileRequest& scan, std::uint64_t now_ms);
-  // The same for the vote of a stateless participant.
+  // Returns true unless the table ID of a stateless participant's vote is the resource's, which the vote confirms.
   [[nodiscard]] bool rejects_voter(const std::string& resource, std::int64_t table_id, std::uint64_t now_ms);
 
   // Adds the report of a resource that an earlier leader has remembered, regardless of the quota.

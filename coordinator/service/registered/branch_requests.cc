@@ -367,7 +367,7 @@ void RegisteredService::register_vote(const txn::Vote& vote, OutcomeCallback don
 
   const registered::Transaction* const entry = table().find(vote.xid);
   const bool is_repeated = entry != nullptr && entry->find(record.branch_id) != nullptr;
-  if (leader_.is_unserved(vote) && !is_repeated) return refuse_unserved(vote, std::move(done));
+  if (!is_repeated && leader_.is_unserved(vote)) return refuse_unserved(vote, std::move(done));
 
   const RequestContext* const context = done.context();
   auto respond = [this, vote, done = std::move(done)](const BranchResult& result) {

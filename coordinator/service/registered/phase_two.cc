@@ -214,10 +214,6 @@ std::size_t PhaseTwo::send(const registered::Transaction& entry, Progress& progr
   const txn::Action action = is_committed(entry, branch) ? txn::Action::commit : txn::Action::rollback;
   delivery.enqueue(entry.xid, command_key(branch), action, route, leader_.monotonic_ms(),
                    preferred_session(branch));
-
-  const bool has_stateless_voter = branch.preparation && branch.connection_id == 0;
-  if (has_stateless_voter && action == txn::Action::rollback)
-    delivery.mark_stateless(entry.xid, command_key(branch));
   return routing_cost(branch);
 }
 

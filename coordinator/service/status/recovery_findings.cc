@@ -118,12 +118,14 @@ void add_table_change(const std::string& resource, const ScanReport::TableChange
                       std::uint64_t now_ms, Findings& findings) {
   add_finding(
       findings, "barrier_table_changed", Severity::critical,
-      fmt::format("{} found the table vow_branch of {} missing, emptied or replaced {} ago, so cancellations "
-                  "and compensations may be skipped.",
-                  change.process, resource, humanize_duration(now_ms - change.at_ms)),
+      fmt::format(
+          "{} found the table vow_branch of {} missing, emptied or replaced {} ago, so cancellations "
+          "and compensations may be skipped, and branches may have stayed prepared in another database.",
+          change.process, resource, humanize_duration(now_ms - change.at_ms)),
       fmt::format(
           "Connect all processes of {0} to one database, and keep migrations from dropping Vow's tables. "
-          "Then restart the service, and run `vow audit --db {0}=URL`. This finding ends an hour after the "
+          "Then restart the service, and run `vow audit --db {0}=URL` and `vow doctor --orphans`. This "
+          "finding ends an hour after the "
           "last change.",
           resource))
       .__set_resource(resource);
@@ -190,7 +192,8 @@ void add_misplaced_vote(const std::string& resource, std::uint64_t age_ms, Findi
                           "agent's {} ago. Its vote was rejected, but no agent can finish that branch.",
                           resource, humanize_duration(age_ms)),
               "Compare the participant's database with the URL in the agent's file, and run `vow doctor "
-              "--orphans` on the wrong one. This finding ends an hour after the last such vote.")
+              "--orphans` on the wrong one. This finding ends an hour after the last such vote, or with the "
+              "leader's term.")
       .__set_resource(resource);
 }
 

@@ -132,7 +132,9 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
     return finish_response(vote.xid, backlog_full);
 
   // A repeated commit repeats its votes, which keep their response even if the agent has died since.
-  if (leader_.is_unserved(vote) && (is_new_vote(vote) || VOW_INJECTED_BUG(unserved_before_outcome))) {
+  const bool needs_check =
+      vote.needs_instance && (is_new_vote(vote) || VOW_INJECTED_BUG(unserved_before_outcome));
+  if (needs_check && leader_.is_unserved(vote)) {
     if (leader_.awaits_sessions()) return {txn::Verdict::unknown};
     if (VOW_INJECTED_BUG(unserved_before_outcome))
       return {txn::Verdict::rolled_back, txn::Reason::resource_unserved};

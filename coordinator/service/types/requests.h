@@ -139,7 +139,6 @@ struct Command {
   Boxed<wire::RunTask> run{};
   Boxed<wire::BranchTask> branch{};  // for a Seata client's branch
   std::string traceparent{};
-  bool is_stateless = false;  // the rollback of a branch that was voted without a session
 };
 
 struct PollResponse {

@@ -30,9 +30,8 @@ MYSQL* connect_to_mysql(const DatabaseUrl& url) {
   return mysql::connect_to(params)();
 }
 
-void require_mysql_primary(sql::connection& conn) {
-  const std::optional<bool> is_replica =
-      mysql::is_replica([&](const std::string& query) { return conn.run(query); });
+bool is_mysql_replica(const sql::RunFunction& run) {
+  const std::optional<bool> is_replica = mysql::is_replica(run);
   if (!is_replica) {
     throw misuse({.code = "VOW-5133",
                   .message = "this user cannot see whether the server is a replica",
@@ -41,22 +40,18 @@ void require_mysql_primary(sql::connection& conn) {
                       "MariaDB, GRANT REPLICA MONITOR ON *.*",
                   .xid = {}});
   }
-  if (*is_replica) throw writable_replica();
+  return *is_replica;
 }
 
 }  // namespace
 
-ServerAccess mysql_database(const DatabaseUrl& url, const std::optional<ServingOptions>& serving) {
-  const sql::connect_function open = mysql::adapt([url] { return connect_to_mysql(url); });
-  const sql::connect_function connect = [open, serving] {
-    std::unique_ptr<sql::connection> conn = open();
-    if (serving && !serving->allows_replica) require_mysql_primary(*conn);
-    return conn;
-  };
+ServerAccess mysql_database(const DatabaseUrl& url, const ServingOptions& serving) {
+  sql::connect_function connect = mysql::adapt([url] { return connect_to_mysql(url); });
+  if (!serving.allows_replica) connect = rejecting_replicas(connect, is_mysql_replica);
 
   mysql::options options;
-  if (serving) options.retention = serving->retention;
-  return {std::make_unique<mysql::Server>(connect, options), connect};
+  options.retention = serving.retention;
+  return {std::make_unique<mysql::Server>(connect, options), connect, is_mysql_replica};
 }
 
 }  // namespace vow

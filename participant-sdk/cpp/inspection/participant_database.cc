@@ -214,6 +214,14 @@ misuse writable_replica() {
                  .xid = {}});
 }
 
+sql::connect_function rejecting_replicas(sql::connect_function open, ReplicaTest is_replica) {
+  return [open = std::move(open), is_replica] {
+    std::unique_ptr<sql::connection> conn = open();
+    if (is_replica([&](const std::string& query) { return conn->run(query); })) throw writable_replica();
+    return conn;
+  };
+}
+
 std::unique_ptr<ParticipantDatabase> participant_database(const DatabaseUrl& url) {
   if (url.kind == DatabaseUrl::Kind::sqlite) return sqlite_database(url);
   const bool is_postgres = url.kind == DatabaseUrl::Kind::postgres;

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "participant-sdk/cpp/databases/sql/branch_table.h"
 #include "participant-sdk/cpp/databases/sql/schema.h"  // IWYU pragma: export
 #include "participant-sdk/cpp/databases/sql/values.h"  // IWYU pragma: export
 #include "participant-sdk/cpp/inspection/branch_mode.h"
@@ -106,10 +107,14 @@ class ParticipantDatabase {
 // Creates the database object without connecting.
 [[nodiscard]] std::unique_ptr<ParticipantDatabase> participant_database(const DatabaseUrl& url);
 
+// Returns true if the database receives the changes of another. Throws if the user may not see that.
+using ReplicaTest = bool (*)(const sql::RunFunction& run);
+
 // The SDK's adapter for a database server, and the function that opens its connections.
 struct ServerAccess {
   std::unique_ptr<database> adapter;
   sql::connect_function connect;
+  ReplicaTest is_replica;
 };
 
 struct ServerReply {
@@ -127,12 +132,14 @@ void discard_prepared_branches(sqlite3* copy);
 // Returns the error for a replica that accepts writes. It has the primary's table ID, and in MySQL its prepared branches.
 [[nodiscard]] misuse writable_replica();
 
-// Factories defined in separate files, so that each driver's headers are included only once. With the options
-// of an agent that serves the database, each new connection checks that it has not reached a replica.
+// Returns a function that connects like `open`, but throws writable_replica() if it has reached a replica.
+[[nodiscard]] sql::connect_function rejecting_replicas(sql::connect_function open, ReplicaTest is_replica);
+
+// Factories defined in separate files, so that each driver's headers are included only once.
 [[nodiscard]] ServerAccess postgres_database(const DatabaseUrl& url,
-                                             const std::optional<ServingOptions>& serving = std::nullopt);
+                                             const ServingOptions& serving = {.allows_replica = true});
 [[nodiscard]] ServerAccess mysql_database(const DatabaseUrl& url,
-                                          const std::optional<ServingOptions>& serving = std::nullopt);
+                                          const ServingOptions& serving = {.allows_replica = true});
 [[nodiscard]] std::unique_ptr<ParticipantDatabase> sqlite_database(const DatabaseUrl& url);
 
 }  // namespace vow

@@ -29,25 +29,21 @@ std::unique_ptr<pqxx::connection> connect_to_postgres(const DatabaseUrl& url) {
 }
 
 // A physical standby needs no such check, because it is read-only.
-void require_no_subscription(sql::connection& conn) {
-  const sql::query_result subscribed = conn.run(
+bool is_postgres_replica(const sql::RunFunction& run) {
+  const sql::query_result subscribed = run(
       "select 1 from pg_catalog.pg_subscription_rel where srrelid = pg_catalog.to_regclass('vow_branch')");
-  if (!subscribed.rows.empty()) throw writable_replica();
+  return !subscribed.rows.empty();
 }
 
 }  // namespace
 
-ServerAccess postgres_database(const DatabaseUrl& url, const std::optional<ServingOptions>& serving) {
-  const sql::connect_function open = postgres::adapt([url] { return connect_to_postgres(url); });
-  const sql::connect_function connect = [open, serving] {
-    std::unique_ptr<sql::connection> conn = open();
-    if (serving && !serving->allows_replica) require_no_subscription(*conn);
-    return conn;
-  };
+ServerAccess postgres_database(const DatabaseUrl& url, const ServingOptions& serving) {
+  sql::connect_function connect = postgres::adapt([url] { return connect_to_postgres(url); });
+  if (!serving.allows_replica) connect = rejecting_replicas(connect, is_postgres_replica);
 
   postgres::options options;
-  if (serving) options.retention = serving->retention;
-  return {std::make_unique<postgres::Server>(connect, options), connect};
+  options.retention = serving.retention;
+  return {std::make_unique<postgres::Server>(connect, options), connect, is_postgres_replica};
 }
 
 }  // namespace vow

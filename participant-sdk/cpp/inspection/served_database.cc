@@ -1,11 +1,13 @@
 #include "participant-sdk/cpp/inspection/served_database.h"
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <map>
 #include <mutex>
 #include <optional>
 #include <stdexcept>
+#include <stop_token>
 #include <utility>
 
 #include <fmt/format.h>
@@ -47,6 +49,8 @@ class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
   void finish(const wire::Command& command, const preparation& id) override;
 
   void finish_missing(const wire::Command& command, const preparation& id, std::uint32_t cluster_id);
+  // Returns whether the resource's participants have confirmed this table ID. Throws if the leader rejects it.
+  [[nodiscard]] bool ask_leader(std::uint32_t cluster_id, std::int64_t table_id);
 
   void check_database();
   // Checks the settings and creates the tables. Returns the table ID.
@@ -61,7 +65,9 @@ class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
   const std::shared_ptr<sdk::ClientCore> core_;
   const std::string name_;
   const std::string url_;  // without the password
-  const std::unique_ptr<database> adapter_;
+  const bool allows_replica_;
+  const ServerAccess server_;
+  database* const adapter_ = server_.adapter.get();
   sql::Store& store_ = dynamic_cast<sql::Store&>(*adapter_->records());
   sdk::Actions no_actions_{nullptr};
   const std::atomic<bool> has_actions_{false};
@@ -76,7 +82,8 @@ class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
   // served where the string is empty.
   std::map<std::uint32_t, std::string> rejections_;
 
-  // Only the monitor's thread uses the next two members.
+  // Only the monitor's thread uses the next three members.
+  bool is_replica_ = false;          // as of the last check that has succeeded
   std::int64_t found_table_id_ = 0;  // 0 until set_up() has succeeded
   std::optional<std::chrono::steady_clock::time_point> failing_since_;
   std::optional<sdk::PeriodicTask> monitor_;
@@ -87,9 +94,9 @@ AgentDatabase::AgentDatabase(client& owner, std::string resource_name, const Dat
     : core_(owner.core()),
       name_(std::move(resource_name)),
       url_(url.redacted),
-      adapter_(url.kind == DatabaseUrl::Kind::mysql ? mysql_database(url, options).adapter
-                                                    : postgres_database(url, options).adapter) {
-  store_.require_registration();
+      allows_replica_(options.allows_replica),
+      server_(url.kind == DatabaseUrl::Kind::mysql ? mysql_database(url, options)
+                                                   : postgres_database(url, options)) {
   adapter_->attach(name_, [core = core_.get()] { core->on_connected(); });
   core_->add({name_, *adapter_, no_actions_, has_actions_, this});
 
@@ -162,15 +169,16 @@ void AgentDatabase::finish(const wire::Command& command, const preparation& id) 
   ++(commits ? commits_ : rollbacks_);
 }
 
-// A probe speaks only for the database that it runs in, and the cluster may have accepted the wrong one: a
-// service without actions sends no table ID.
+// A probe speaks only for the database that it runs in, where a branch that is prepared elsewhere looks rolled
+// back or lost. So it needs evidence that the resource's participants use this database.
 void AgentDatabase::finish_missing(const wire::Command& command, const preparation& id,
                                    std::uint32_t cluster_id) {
-  // A branch that is prepared elsewhere looks rolled back or lost. So require that a branch of the resource has
-  // committed here, or for a rollback, that the voter has checked the registration.
   const bool commits = command.action == wire::Action::commit;
-  const bool has_checked_registration = command.is_stateless && !commits;
-  if (!has_checked_registration && !store_.has_commits(cluster_id)) {
+  const std::int64_t table_id = condition().table_id;
+  const bool is_confirmed = ask_leader(cluster_id, table_id);
+  store_.require_table_id(table_id);
+
+  if (!is_confirmed && !store_.has_commits(cluster_id)) {
     throw error(
         {.code = "VOW-5170",
          .message =
@@ -186,6 +194,32 @@ void AgentDatabase::finish_missing(const wire::Command& command, const preparati
   } else {
     adapter_->rollback_prepared(id);
   }
+}
+
+// The last scan may be from before a move of the resource, for example if this process was frozen.
+bool AgentDatabase::ask_leader(std::uint32_t cluster_id, std::int64_t table_id) {
+  const client_options& options = core_->options();
+  wire::ReconcileRequest request;
+  request.resource = name_;
+  request.process = options.process;
+  request.page = 0;
+  request.interval_ms = options.recovery_interval.count();
+  request.table_id = table_id;
+  request.__set_is_agent(true);
+
+  const auto call = [&](rpc::Client client, auto done) {
+    client.reconcile(request, options.call_timeout, std::move(done));
+  };
+  // The session exists, because this cluster has responded to a scan.
+  const auto session =
+      std::ranges::find(core_->clusters().sessions(), cluster_id, &sdk::CoordinatorSession::cluster_id);
+  const auto response = session->request_idempotent<wire::ReconcileResponse>(
+      call, core_->clock().now() + options.call_timeout, std::stop_token());
+
+  if (!response) throw std::runtime_error("the leader has not confirmed the database of " + name_);
+  if (table_id == 0 || response->wrong_database)
+    throw std::runtime_error("this agent no longer serves " + name_);
+  return response->is_confirmed;
 }
 
 // Scans
@@ -207,9 +241,10 @@ void AgentDatabase::on_scan(std::uint32_t cluster_id, std::int64_t table_id,
   if (response->wrong_database) {
     const error cause(
         {.code = "VOW-5170",
-         .message = fmt::format("cluster {} knows this resource in another database", cluster_id),
-         .remedy = fmt::format("correct the url; or, if the resource has moved here, run "
-                               "`vow participants retire {} --reason ...`",
+         .message = fmt::format(
+             "cluster {} knows this resource in another database, or with another vow_branch", cluster_id),
+         .remedy = fmt::format("correct the url; or, if the resource has moved here or vow_branch was "
+                               "emptied, run `vow participants retire {} --reason ...`",
                                name_),
          .xid = {}});
     set_rejection(cluster_id, table_id, describe(cause.what()));
@@ -218,6 +253,7 @@ void AgentDatabase::on_scan(std::uint32_t cluster_id, std::int64_t table_id,
 
   // Register only now, because the row lets stateless participants prepare in this database. Repeating it
   // restores a row that a failover has lost.
+  store_.require_table_id(table_id);
   try {
     store_.register_resource(cluster_id, table_id);
   } catch (const std::exception& cause) {
@@ -262,7 +298,13 @@ void AgentDatabase::check_database() {
   // Commit a write, because a server that waits for its standby still responds to reads.
   const auto began_at = std::chrono::steady_clock::now();
   try {
-    if (store_.update_table_id_row(found_table_id_)) {
+    // A primary can become a replica without closing its connections.
+    if (!allows_replica_)
+      store_.inspect([&](const sql::RunFunction& run) { is_replica_ = server_.is_replica(run); });
+
+    if (is_replica_) {
+      set_condition({.setup_error = describe(writable_replica().what()), .is_replica = true});
+    } else if (store_.update_table_id_row(found_table_id_)) {
       set_condition({.table_id = found_table_id_});
     } else {
       found_table_id_ = 0;
@@ -272,7 +314,8 @@ void AgentDatabase::check_database() {
   } catch (const std::exception& cause) {
     if (!failing_since_) failing_since_ = began_at;
     if (std::chrono::steady_clock::now() < *failing_since_ + agent_withdrawal_delay) return;
-    set_condition({.write_error = describe("writes fail: " + sdk::without_retry_advice(cause))});
+    set_condition({.write_error = describe("writes fail: " + sdk::without_retry_advice(cause)),
+                   .is_replica = is_replica_});
   }
 }
 

@@ -5,7 +5,7 @@
 //        ▲                                         │  ▲                                 │  │
 //        │                                         │  └── wrong_database, or no grant ──┘  │
 //        └─────────────────────────────────────────┴───────────────────────────────────────┘
-//                       writes have failed for 5 s, or the table ID has changed
+//                       writes have failed for 5 s, the table ID has changed, or it is a replica
 //
 // Each database has its own threads and connections, so its failure delays no other.
 #pragma once

@@ -166,6 +166,7 @@ void Recovery::try_scan(const Resource& resource, State& state) {
 bool Recovery::try_agent_scan(const Resource& resource, State& state) {
   const AgentResource::Condition condition = resource.agent->condition();
   state.table_id = condition.table_id;
+  if (condition.is_replica) throw std::runtime_error(condition.setup_error + condition.write_error);
 
   // Finish the branches of an unusable database too, because the agent's checks may be waiting for a table
   // lock that waits for these branches. This is no scan: the database may be another one, and must then
@@ -260,11 +261,12 @@ std::int64_t Recovery::read_table_id(const Resource& resource, const State& stat
   record::store* const store = resource.db.records();
   if (store == nullptr) return 0;
   if (resource.has_actions) return store->table_id();
-  if (!state.wants_table_id) return 0;
+  if (!state.wants_table_id && !store->table_exists()) return 0;
 
-  // A service without actions may lack the privilege to read it.
+  // A service without actions may lack the privilege to read it. Without an agent, it needs no ID.
   try {
-    return store->table_id();
+    const std::int64_t id = store->table_id();
+    return state.wants_table_id ? id : std::max<std::int64_t>(id, 0);
   } catch (const std::exception&) {
     return 0;
   }

@@ -50,6 +50,9 @@ std::vector<InvalidCase> invalid_votes() {
       {"strange", "POST", votes, replaced(valid_vote, "\"branch\":\"a\"", R"("branch":"a","colour":1)"),
        "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, vote_kind, session, "
        "enlistment, needs_instance, table_id"},
+      {"stateless", "POST", votes,
+       replaced(valid_vote, "\"branch\":\"a\"", R"("branch":"a","needs_instance":true)"),
+       "a vote with needs_instance must have the table_id of its database"},
       {"null", "POST", votes, nonce("null"), "nonce: expected " + nonces + ", got null"},
       {"text", "POST", votes, nonce("\"7\""), "nonce: expected " + nonces + ", got \"7\""},
       {"boolean", "POST", votes, nonce("true"), "nonce: expected " + nonces + ", got true"},

@@ -42,10 +42,13 @@ class Branch:
             database.query(f"XA START {xa}; {marker}; XA END {xa}; XA PREPARE {xa}")
 
     def vote(self, **fields):
-        """Votes as a stateless participant, unless the fields have a session."""
         post(self._cluster, f"/v1/transactions/{self.xid}/votes", branch=BRANCH, nonce=NONCE,
              resource=self._database.name, vote_kind="prepared", **fields)
         return self
+
+    def vote_as_stateless(self):
+        table_id = int(*self._database.query("SELECT nonce FROM vow_branch WHERE branch = 'id'"))
+        return self.vote(needs_instance=True, table_id=table_id)
 
     def vote_as_service(self):
         """Votes in a session, which then ends."""

@@ -5,7 +5,7 @@ import re
 from address import Address
 from agent import Agent
 from agents.fixture import AgentTest, create_tables, shared
-from conformance.branches import post
+from conformance.branches import new_xid, post, scope
 from conformance.fixture import nightly
 from conformance.program import Database
 from processes import ROOT, wait_until
@@ -92,20 +92,35 @@ class WrongDatabase(AgentTest):
         self.agent(orders)
         wait_until("the branch is rolled back", lambda: not branch.is_prepared())
 
-    def test_probe_fails_in_a_database_without_the_registration(self):
+    def test_probe_fails_in_a_database_with_another_table_id(self):
         database = Database(shared(Postgres))
         agent = self.agent(database)
-        branch = self.prepare(database).vote()
+        branch = self.prepare(database).vote_as_stateless()
         branch.finish_manually("ROLLBACK")
 
-        database.query("LOCK vow_resource; DELETE FROM vow_resource;"
-                       "ALTER TABLE vow_resource ADD CONSTRAINT closed CHECK (cluster_id < 0)")
+        # The agent's monitor needs 5 s to give up on its write, and its probe sees the other ID at once.
+        database.query("""
+            CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE 'closed'; END$$;
+            UPDATE vow_branch SET nonce = nonce + 1 WHERE branch = 'id';
+            CREATE TRIGGER closed BEFORE UPDATE ON vow_branch EXECUTE FUNCTION fail()""")
         branch.roll_back()
         self.wait_for_count(agent, "failures", 1)
         self.assertEqual(agent.total("vow_agent_rollbacks_total"), 0)
 
-        database.query("ALTER TABLE vow_resource DROP CONSTRAINT closed")
+        database.query("DROP TRIGGER closed ON vow_branch; UPDATE vow_branch SET nonce = nonce - 1 WHERE branch = 'id'")
         self.wait_for_count(agent, "rollbacks", 1)
+
+    def test_expiry_bound_is_no_evidence_of_the_right_database(self):
+        orders, former = Database(shared(Mysql)), Database(shared(Postgres))
+        for database in (orders, former):
+            create_tables(database)
+        cluster_id = int(new_xid(self.cluster, 1), 32) >> 168
+        former.query(f"INSERT INTO vow_expiry VALUES ({scope(cluster_id, orders.name)}, 1)")
+        agent = Agent(self.sandbox, self.cluster, {orders.name: former.url})
+        agent.wait_until_serving()
+
+        branch = self.prepare(orders).vote_as_service().commit()
+        self.wait_for_log(agent, "VOW-5170", branch.name, "has no commit")
 
     def test_replaced_database_is_withdrawn(self):
         database = Database(shared(Postgres))
@@ -120,7 +135,7 @@ class WrongDatabase(AgentTest):
         self.agent(database)
 
         database.query("DROP TABLE vow_xa")
-        wait_until("the scans fail", lambda: "vow_xa or vow_expiry has been dropped" in
+        wait_until("the scans fail", lambda: "vow_xa has been dropped" in
                    self.cluster.vow("status", exit_codes=(0, 1, 2)), interval=0.5)
 
     def test_logical_replica_is_rejected(self):
@@ -168,6 +183,17 @@ class WrongDatabase(AgentTest):
     @nightly
     def test_writable_mariadb_replica_is_rejected(self):
         self.assert_rejects_stopped_replica(MariadbMember)
+
+    def test_primary_that_becomes_a_replica_is_withdrawn(self):
+        database = Database(Mariadb(self.sandbox, durable=True))
+        agent = self.agent(database)
+
+        database.query("CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = 1")
+        self.wait_for_error(agent, "VOW-5133", database.url)
+        wait_until("the resource is withdrawn", lambda: not agent.announced_resources())
+
+        database.query("RESET REPLICA ALL")
+        agent.wait_until_serving()
 
     @nightly
     def test_address_that_begins_to_lead_to_a_replica_is_withdrawn(self):

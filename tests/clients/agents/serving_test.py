@@ -45,7 +45,7 @@ class Serving(AgentTest):
         databases = new_databases(Postgres, Mysql)
         agent = self.agent(*databases)
         for count, database in enumerate(databases, 1):
-            stateless = self.prepare(database).vote()
+            stateless = self.prepare(database).vote_as_stateless()
             stateless.finish_manually("ROLLBACK")
             stateless.roll_back()
             self.wait_for_count(agent, "rollbacks", 2 * count - 1)
@@ -55,7 +55,6 @@ class Serving(AgentTest):
             committed.commit()
             self.wait_for_count(agent, "commits", count)
 
-            # That commit shows that the database is the service's.
             of_service = self.prepare(database).vote_as_service()
             of_service.finish_manually("ROLLBACK")
             of_service.roll_back()

@@ -16,19 +16,6 @@ TEST_F(DeliveryTest, CommandHasAllFields) {
   EXPECT_EQ(received[0].attempt, 1u);
 }
 
-TEST_F(DeliveryTest, OnlyRollbackWithoutVoterIsStateless) {
-  open(1);
-  const auto is_stateless = [&](txn::Instruction instruction, txn::Action action) {
-    instruction.action = action;
-    enqueue(instruction);
-    return commands(1).at(0).is_stateless;
-  };
-
-  EXPECT_TRUE(is_stateless(make_commit(1), txn::Action::rollback));
-  EXPECT_FALSE(is_stateless(make_commit(2, 7), txn::Action::rollback)) << "the voter's session has ended";
-  EXPECT_FALSE(is_stateless(make_commit(3), txn::Action::commit));
-}
-
 TEST_F(DeliveryTest, HoldsPollUntilCommandArrives) {
   open(1);
   const PollToken token = poll(1);

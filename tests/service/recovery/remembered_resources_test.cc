@@ -64,6 +64,16 @@ class RememberedResourcesTest : public NodeCoordinatorTest {
     serve();
     node.advance(outage_ms);
   }
+  Verdict vote_as_stateless(const txn::Xid& xid, std::int64_t table_id) {
+    const txn::Vote request{.xid = xid,
+                            .preparation = preparation("a"),
+                            .resource = "a",
+                            .vote_kind = txn::VoteKind::prepared,
+                            .session = txn::SessionNumber(),
+                            .needs_instance = true,
+                            .table_id = table_id};
+    return coordinator().transactions().vote(request).verdict;
+  }
   // Returns the error, or "done".
   std::string retire(const std::string& resource) {
     std::string message = "no response";
@@ -248,6 +258,72 @@ TEST_F(RememberedResourcesTest, OperatorRetiresOnlyAnUnservedResource) {
   EXPECT_EQ(retire("a"), "done");
   EXPECT_THAT(remembered(), IsEmpty());
   EXPECT_FALSE(is_abandoned());
+}
+
+TEST_F(RememberedResourcesTest, ResourceIsNotRetiredWhileAnotherDatabaseCouldConfirmItsRollback) {
+  send_scan(agent_scan(7));
+  const txn::SessionNumber agent = serve_as_agent();
+  const txn::Xid xid = begin();
+  ASSERT_EQ(vote_as_stateless(xid, 7), Verdict::accepted);
+  close_session(agent);
+  EXPECT_THAT(retire("a"), HasSubstr(to_string(xid)));
+
+  roll_back(xid);
+  node.turn();
+  EXPECT_THAT(retire("a"), HasSubstr(to_string(xid)));
+
+  const txn::SessionNumber successor = serve_as_agent();
+  report_done(successor, poll(successor).commands.at(0));
+  close_session(successor);
+  EXPECT_EQ(retire("a"), "done");
+}
+
+TEST_F(RememberedResourcesTest, VoteNeedsAKnownTableIdAndConfirmsIt) {
+  node.advance(5'000);
+  serve();
+  EXPECT_EQ(vote_as_stateless(begin(), 7), Verdict::rolled_back) << "the service may use another database";
+
+  EXPECT_FALSE(send_scan(agent_scan(7)).is_confirmed);
+  EXPECT_EQ(vote_as_stateless(begin(), 7), Verdict::accepted);
+  EXPECT_TRUE(send_scan(agent_scan(7)).is_confirmed);
+
+  send_scan(service_scan());
+  EXPECT_FALSE(send_scan(agent_scan(7)).is_confirmed) << "this service sends no table ID";
+
+  send_scan(service_scan({}, 8));
+  EXPECT_THAT(finding_kinds(), ElementsAre("barrier_table_changed"));
+}
+
+TEST_F(RememberedResourcesTest, ResourcesThatShareATableKeepEachOthersRows) {
+  const auto bound_of = [&](const char* resource, std::int64_t table_id) {
+    ReconcileRequest request = service_scan({}, table_id);
+    request.scan.resource = resource;
+    return static_cast<std::uint64_t>(send_scan(request).finished_before);
+  };
+  send_scan(service_scan({}, 7));
+  const txn::Xid stuck = begin_with_votes();
+  commit(stuck);
+
+  // Another commit advances the replicated time beyond the deadline.
+  node.advance(40'000);
+  commit(begin_with_votes());
+  node.advance(3'000);
+  EXPECT_EQ(bound_of("neighbour", 7), stuck.deadline_ms());
+  EXPECT_GT(bound_of("other", 8), stuck.deadline_ms());
+}
+
+TEST_F(RememberedResourcesTest, AgentThatKeepsCrashingDoesNotPostponeTheFinding) {
+  wire::FoundBranch row = found_branch(coordinator().transactions().begin(1)->xid, "-t");
+  row.state = wire::FoundState::in_use;
+  const txn::SessionNumber agent = serve_as_agent();
+
+  for (int crash = 0; crash < 5; ++crash) {
+    coordinator().sessions().on_disconnect(serve_as_agent(), 0);
+    send_scan(agent_scan(7, {row}));
+    poll(agent);
+    node.advance(4'000);
+  }
+  EXPECT_THAT(findings(), Contains(HasSubstr("An agent cannot finish them")));
 }
 
 TEST_F(RememberedResourcesTest, AgentOnAnotherDatabaseIsIgnored) {

@@ -64,14 +64,5 @@ TEST_F(RegisteredStatelessTest, RepetitionKeepsItsResponseAfterTheAgentHasDied) 
   EXPECT_EQ(commands[0].action, txn::Action::commit);
 }
 
-TEST_F(RegisteredStatelessTest, RollbackTellsTheAgentThatTheVoterHadNoSession) {
-  const txn::Xid xid = open();
-  const txn::SessionNumber agent = open_agent();
-  ASSERT_EQ(join(xid).verdict, Verdict::accepted);
-
-  conclude(xid, false);
-  EXPECT_TRUE(poll(agent).commands.at(0).is_stateless);
-}
-
 }  // namespace
 }  // namespace vow::services

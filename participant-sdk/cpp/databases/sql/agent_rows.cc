@@ -16,17 +16,18 @@ std::string table_id_condition(std::int64_t id) {
 
 }  // namespace
 
-std::string Store::registered_scope_sql(std::uint32_t cluster_id) {
-  return fmt::format("select scope from {} where name = {} and cluster_id = {} limit 1",
-                     table(resource_schema), substitute(dialect_.text, to_hex(resource_)), cluster_id);
+std::string Store::scope_query(std::uint32_t cluster_id, std::int64_t id) {
+  return fmt::format("select {} from {} where {}", scope_of(cluster_id, resource_), table(branch_schema),
+                     table_id_condition(id));
 }
 
 void Store::register_resource(std::uint32_t cluster_id, std::int64_t id) {
-  const std::string lookup = registered_scope_sql(cluster_id);
-  const std::string insert =
-      fmt::format("insert into {} (name, cluster_id, scope) select {}, {}, {} from {} where {}",
-                  table(resource_schema), substitute(dialect_.text, to_hex(resource_)), cluster_id,
-                  scope_of(cluster_id, resource_), table(branch_schema), table_id_condition(id));
+  const std::string resource = substitute(dialect_.text, to_hex(resource_));
+  const std::string lookup = fmt::format("select scope from {} where name = {} and cluster_id = {} limit 1",
+                                         table(resource_schema), resource, cluster_id);
+  const std::string insert = fmt::format(
+      "insert into {} (name, cluster_id, scope) select {}, {}, {} from {} where {}", table(resource_schema),
+      resource, cluster_id, scope_of(cluster_id, resource_), table(branch_schema), table_id_condition(id));
 
   bool is_registered = false;
   if_table_exists(resource_schema, [&](const RunFunction& run, const std::string& /*name*/) {
@@ -56,16 +57,15 @@ bool Store::update_table_id_row(std::int64_t id) {
   return is_updated;
 }
 
-// A row with the nonce 0 is only the trace of a probe.
+// A row with the nonce 0 is only the trace of a probe. The expiry bound is no evidence: it outlives a move of the
+// resource, and the rows of another resource can raise it.
 bool Store::has_commits(std::uint32_t cluster_id) {
-  const std::string lookup = fmt::format(
-      "(select 1 from {0} where scope = {2} and nonce <> 0 limit 1) union all "
-      "(select 1 from {1} where scope = {2} limit 1)",
-      table(marker_schema), table(expiry_schema), scope_of(cluster_id, resource_));
+  const std::string lookup = fmt::format("select 1 from {} where scope = {} and nonce <> 0 limit 1",
+                                         table(marker_schema), scope_of(cluster_id, resource_));
 
   std::optional<bool> is_found;
   with_table("reading vow_xa", [&](const RunFunction& run) { is_found = !run(lookup).rows.empty(); });
-  if (!is_found) throw std::runtime_error("vow_xa or vow_expiry has been dropped; run `vow doctor --fix`");
+  if (!is_found) throw std::runtime_error("vow_xa has been dropped; run `vow doctor --fix`");
   return *is_found;
 }
 

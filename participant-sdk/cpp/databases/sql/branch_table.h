@@ -2,6 +2,7 @@
 // branches, and the scans of the outbox and the inbox.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <map>
@@ -96,13 +97,17 @@ class Store : public record::store {
 
   // The remaining functions are for an agent; see agent_rows.cc.
 
-  // Makes probes fail in a database in which the resource is not registered. Must precede all concurrent use.
-  void require_registration() { requires_registration_ = true; }
+  // Makes probes fail in a database that has another table ID.
+  void require_table_id(std::int64_t id) { required_table_id_ = id; }
+  // Calls `use` with one of the adapter's connections.
+  void inspect(const std::function<void(const RunFunction& run)>& use) {
+    with_table("checking the server", use);
+  }
   // Inserts the resource's row into vow_resource, unless it exists. Throws if the database has another table ID.
   void register_resource(std::uint32_t cluster_id, std::int64_t id);
   // Commits a change to the row of the table ID. Returns false if the database has another ID, or none.
   [[nodiscard]] bool update_table_id_row(std::int64_t id);
-  // Returns true if vow_xa shows a commit of this resource in the cluster, or if such rows have expired. Throws if a table is missing.
+  // Returns true if vow_xa shows a commit of this resource in the cluster. Throws if the table is missing.
   [[nodiscard]] bool has_commits(std::uint32_t cluster_id);
 
  protected:
@@ -132,8 +137,8 @@ class Store : public record::store {
   // limit, InnoDB would wait for the next row, which may be prepared.
   [[nodiscard]] static std::int64_t count_batch(const RunFunction& run, const std::string& name,
                                                 const std::string& condition);
-  // Returns a query for the resource's scope in vow_resource.
-  [[nodiscard]] std::string registered_scope_sql(std::uint32_t cluster_id);
+  // Returns a query that yields the resource's scope only in the database with this table ID.
+  [[nodiscard]] std::string scope_query(std::uint32_t cluster_id, std::int64_t id);
   [[nodiscard]] std::int64_t now_ms(const RunFunction& run) const;
   // Returns the time before which rows have expired.
   [[nodiscard]] std::int64_t cutoff(const RunFunction& run, const expiry_scope& scope) const;
@@ -144,7 +149,7 @@ class Store : public record::store {
   const Dialect& dialect_;
   const std::chrono::milliseconds retention_;
   std::string resource_;
-  bool requires_registration_ = false;
+  std::atomic<std::int64_t> required_table_id_ = 0;
   std::mutex tables_mutex_;  // guards tables_
   std::map<std::string_view, std::string> tables_;
   std::mutex expiry_mutex_;                                // held during remove_expired()

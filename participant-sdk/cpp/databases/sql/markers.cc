@@ -58,11 +58,11 @@ std::string Store::insert_marker_sql(const preparation& id, std::string_view non
 void Store::confirm_missing(const preparation& id, bool is_commit, const RunFunction& run_replicated) {
   if (is_below_expiry_bound(id)) return;
 
-  // An agent reads the scope in the probe's own statement. If its address has begun to lead to another
+  // An agent checks the table ID in the probe's own statement. If its address has begun to lead to another
   // database, the probe then fails, instead of confirming a rollback there.
   std::string key = marker_key(resource_, id);
-  if (requires_registration_) {
-    key.replace(0, key.find(','), fmt::format("({})", registered_scope_sql(xid_of(id).cluster_id)));
+  if (const std::int64_t required = required_table_id_) {
+    key.replace(0, key.find(','), fmt::format("({})", scope_query(xid_of(id).cluster_id, required)));
   }
 
   // Update the marker instead of reading it, because a failover could lose a marker that only the primary has

@@ -203,12 +203,15 @@ func (s *scanner) tableID(ctx context.Context, conn *sqlconn.Conn) (int64, error
 	if s.ExpectsTableID.Load() {
 		return s.ReadTableID(ctx, conn)
 	}
-	if !s.wantsTableID {
+	if !s.wantsTableID && s.TableName("vow_branch") == "" {
 		return 0, nil
 	}
 
 	// Ignore an error, because a service without actions may lack the privilege to read it.
 	id, _ := s.ReadTableID(ctx, conn)
+	if !s.wantsTableID {
+		return max(id, 0), nil // Without an agent, such a service needs no ID.
+	}
 	return id, nil
 }
 

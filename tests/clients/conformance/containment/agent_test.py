@@ -71,6 +71,20 @@ class DeadService(ContainmentTest):
 
         self.on_servers(scenario)
 
+    @nightly
+    def test_service_without_actions_sends_an_existing_table_id_unasked(self):
+        def scenario(bank, service):
+            # The first service has created the ID, and no agent has made the leader ask for it.
+            environment = {"BANK_NAME": "job", "BANK_XA_ONLY": "1"}
+            job = Program(bank.sandbox, self.sdk, bank.cluster, service.database, environment)
+            job.trap("after", MESSAGES["reconcile"], lambda: True).wait()
+            job.trap("after", MESSAGES["reconcile"], job.kill).wait()
+
+            misplaced = Agent(bank.sandbox, bank.cluster, {"job": Database(service.database.server).url})
+            wait_until("the agent is rejected", lambda: "VOW-5170" in misplaced.errors(), interval=0.3)
+
+        self.on_servers(scenario, ["postgres"])
+
 
 @nightly
 class CallbacksPython(ContainmentTest):

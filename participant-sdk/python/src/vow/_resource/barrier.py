@@ -122,18 +122,20 @@ class Rows:
         self.has_id = True
 
     def table_id(self, is_wanted: bool) -> int:
-        """Returns the ID, or -1 if it is missing. Without actions or steps, it returns 0 unless the ID `is_wanted`."""
+        """Returns the ID, or -1 if it is missing. Without actions or steps, that is 0 unless the ID `is_wanted`."""
         if self.has_id:
             return self._read_id(self._table)
-        if not is_wanted:
+        table = self._tables.known.get("vow_branch")
+        if not table and not is_wanted:
             return 0
 
         # Such a resource may lack the privilege to read the table. MySQL then hides it, so only a query can tell
         # whether it is missing.
         try:
-            return self._read_id(self._tables.find("vow_branch") or "vow_branch")
+            table_id = self._read_id(table or "vow_branch")
         except Error:
             return 0
+        return table_id if is_wanted else max(table_id, 0)
 
     def _read_id(self, table: str) -> int:
         rows = self._query(f"select nonce from {table} where {_key(_ID_XID, 'id')} limit 1")

@@ -118,8 +118,8 @@ class Recovery:
             prepared = database.list_prepared()
 
         database.open()
-        table_id = database.rows.table_id(self._wants_table_id)
         found = self._describe(prepared + database.list_tried(self._coordinator.cluster_id))
+        table_id = database.rows.table_id(self._wants_table_id)
         outbox, outbox_error = self._report_outbox()
 
         # Send the listing in pages, at least one, and execute the leader's resolutions.
