@@ -150,6 +150,7 @@ test_restore_from_survivor() {
   compose exec -T backup chmod a-w /backups
   destroy_under_load coordinator-1 coordinator-2
   check_no_new_cluster "the majority is lost"
+  compose stop backup >/dev/null # It could otherwise copy the survivor.
   in_volumes backup 'chmod u+w /backups'
 
   runbook "Restore from a backup"
