@@ -98,7 +98,7 @@ class WrongDatabase(AgentTest):
         branch = self.prepare(database).vote_as_stateless()
         branch.finish_manually("ROLLBACK")
 
-        # The agent's monitor needs 5 s to give up on its write, and its probe sees the other ID at once.
+        # The agent's monitor tolerates failing writes for 5 s, whereas its probe sees the other ID immediately.
         database.query("""
             CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE 'closed'; END$$;
             UPDATE vow_branch SET nonce = nonce + 1 WHERE branch = 'id';
