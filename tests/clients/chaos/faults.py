@@ -97,18 +97,26 @@ def kill_service(system, service, chooser):
     service.start()
 
 
-def leave_service_down(system, service, chooser):
-    """Kills the service while it holds up a prepared branch, if it does so soon. A random moment would rarely hit one."""
-    def prepared():
-        return {name for server in system.agent_servers() for name in prepared_names(server)}
+def has_voted_branch(system, service):
+    """Returns whether a branch of this service is prepared. MySQL does not list a branch's database, so ask the leader."""
+    for name in prepared_names(service.database.server):
+        _, xid, branch, _ = name.split(".")
+        status, transaction = system.cluster.leader().call(f"transactions/{xid}")
+        votes = transaction.get("branches", []) if status == 200 else []
+        if any((vote["branch"], vote["resource"]) == (branch, service.name) for vote in votes):
+            return True
+    return False
 
-    deadline = time.monotonic() + 10
+
+def leave_service_down(system, service, chooser):
+    """Kills the service while one of its branches is prepared, if that happens soon. A random moment would rarely hit one."""
+    is_measured = service.database.server in system.agent_servers()
+    deadline = time.monotonic() + 20
     while True:
         time.sleep(0.2)
         with service.process.paused():
-            before = prepared()
-            time.sleep(0.2)
-            if before & prepared() or time.monotonic() > deadline:
+            time.sleep(0.1)  # The database finishes the statements that it has received.
+            if not is_measured or time.monotonic() > deadline or has_voted_branch(system, service):
                 service.kill()
                 break
 
