@@ -8,7 +8,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from conftest import CREDIT, balance, databases, fork
+from conftest import CREDIT, Bank, balance, databases, fork
 from processes import free_port, wait_until
 
 import vow
@@ -92,10 +92,29 @@ def test_forked_child_replaces_its_old_connections(bank):
     assert os.waitpid(fork(child), 0)[1] == 0
 
 
-def test_close_ends_the_threads_of_a_database(bank):
-    def threads():
-        return [thread for thread in threading.enumerate() if thread.name.endswith(bank.east.name)]
+def threads_of(database):
+    return [thread for thread in threading.enumerate() if thread.name.endswith(database.name)]
 
-    wait_until("the monitor, the watchdog and recovery run", lambda: len(threads()) == 3)
+
+def test_close_ends_the_threads_of_a_database(bank):
+    wait_until("the monitor, the watchdog and recovery run", lambda: len(threads_of(bank.east)) == 3)
     bank.client.close()
-    wait_until("the threads have ended", lambda: not threads(), 20)
+    wait_until("the threads have ended", lambda: not threads_of(bank.east), 20)
+
+
+def test_scan_that_outlasts_close_does_not_reopen_the_database(idle_client, postgres, monkeypatch):
+    bank = Bank(idle_client, postgres)
+    is_scanning, is_closed = threading.Event(), threading.Event()
+
+    def list_prepared():
+        is_scanning.set()
+        is_closed.wait()
+        return []
+
+    monkeypatch.setattr(bank.east._resource, "list_prepared", list_prepared)
+    idle_client.start()
+    assert is_scanning.wait(20)
+
+    idle_client.close()
+    is_closed.set()
+    wait_until("the threads have ended", lambda: not threads_of(bank.east), 20)

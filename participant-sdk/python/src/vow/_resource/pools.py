@@ -78,6 +78,8 @@ class Pool(Generic[C]):
         if reuse and self.pools.can_reuse(link):
             link.set_timeout(math.inf)
             self._idle.append(link)
+            if self.pools.closed.is_set():  # close() may have emptied the list since the check above
+                self.close_idle()
         else:
             self.pools.discard(link)
         self._slots.put(None)

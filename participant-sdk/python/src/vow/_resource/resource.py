@@ -65,11 +65,11 @@ class Resource(Generic[C]):
         self._first_seen: dict[str, float] = {}
         self._inherited: list[Pools[C]] = []
         self._settings_mutex = Lazy(new_lock)  # held by open_for_phase_two()
-        self._tables_mutex = Lazy(new_lock)  # held by open()
+        self._tables_mutex = Lazy(new_lock)  # held by open_tables()
         self._has_warned_of_pooler = False
         self._can_prepare = False  # true once the settings have been found to allow xa branches
         self._inspected: Pools[C] | None = None  # the pools for which open_for_phase_two() has succeeded
-        self._with_tables: Pools[C] | None = None  # the same for open()
+        self._with_tables: Pools[C] | None = None  # the same for open_tables()
 
     def _new_pools(self) -> Pools[C]:
         return Pools(self.connector, lambda: self.on_failover())
@@ -88,8 +88,22 @@ class Resource(Generic[C]):
         pools = self.pools
         return self._inspected is pools and not pools.closed.is_set()
 
+    def reopen(self) -> None:
+        """Reverts close(). Recovery and phase two must not call it, because they can outlast close()."""
+        if not self.pools.closed.is_set():
+            return
+
+        with self._settings_mutex.get():
+            if self.pools.closed.is_set():
+                self._pools = Lazy(self._new_pools)
+
+    def open(self) -> None:
+        """Makes the database ready for the application's work. Idempotent."""
+        self.reopen()
+        self.open_tables()
+
     def open_for_phase_two(self) -> None:
-        """Checks the settings. Idempotent. Also reverts close().
+        """Checks the settings. Idempotent.
 
         It must not wait for a table, because the holder of a table's lock may be waiting for a prepared branch.
         """
@@ -97,16 +111,13 @@ class Resource(Generic[C]):
             return
 
         with self._settings_mutex.get(), without_transaction():
-            if self.pools.closed.is_set():
-                self._pools = Lazy(self._new_pools)
-
             pools = self.pools
             if self._inspected is not pools:
                 self._inspect()
                 self._inspected = pools
 
-    def open(self) -> None:
-        """Checks the settings, and creates the tables. Idempotent. Also reverts close()."""
+    def open_tables(self) -> None:
+        """Checks the settings, and creates the tables. Idempotent."""
         self.open_for_phase_two()
         if self._with_tables is self.pools and not self.rows.lacks_id:
             return
@@ -209,7 +220,10 @@ class Resource(Generic[C]):
         self, branch: str, enclosing: Enclosing | None = None, is_confirmation: bool = False
     ) -> Iterator[LocalWork[C]]:
         """Runs the block in a local transaction. That of a try is enclosed by a transaction."""
-        self.open()
+        if not is_confirmation:
+            self.reopen()
+        self.open_tables()
+
         pool: Pool[C] | BorrowedPool[C] = self.pools.confirmations if is_confirmation else self.pools.work
         work = LocalWork(pool, branch, enclosing)
         work.open()
@@ -243,7 +257,7 @@ class Resource(Generic[C]):
 
         # Probe the marker, because only it can show the outcome (proof by update).
         if may_probe:
-            self.open()
+            self.open_tables()
             self.pools.control.run(action, lambda link: self.markers.verify(link, preparation, action))
         return may_probe
 

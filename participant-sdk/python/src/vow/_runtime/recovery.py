@@ -117,7 +117,7 @@ class Recovery:
         if repaired:
             prepared = database.list_prepared()
 
-        database.open()
+        database.open_tables()
         found = self._describe(prepared + database.list_tried(self._coordinator.cluster_id))
         table_id = database.rows.table_id(self._wants_table_id)
         outbox, outbox_error = self._report_outbox()

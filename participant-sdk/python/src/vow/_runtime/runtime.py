@@ -27,6 +27,9 @@ class Runtime:
         self._mutex = threading.Lock()  # guards `_recoveries`
         self._recoveries: dict[str, Recovery] = {}
 
+        for database in list(registry.databases.values()):
+            database.reopen()
+
         self.coordinator = Coordinator(settings)
         self.locks = Locks(self.coordinator)
         self.outcomes = Outcomes(self.coordinator)
