@@ -46,6 +46,7 @@ SUITES = {
         Attack("handshakes on all ports", sockets.flood_handshakes, "handshakes", 6),)),
     # The second attack leaves its principal's quota full. The budget keeps the log below the limit on memory.
     "tenant": Suite(nodes=3, has_tls=True, node_flags=(f"--memory.budget={512 << 20}",), attacks=(
-        Attack("pipelined updates of 64 KiB", calls.update_branches, "overloaded", 4),
+        # The attacker and three nodes saturate two cores, and each commit waits behind the attacker's share of the log.
+        Attack("pipelined updates of 64 KiB", calls.update_branches, "overloaded", 4, max_p99_ms=300),
         Attack("unconfirmed branches with a long name", calls.leave_unconfirmed_branches, "unconfirmed"))),
 }

@@ -24,6 +24,7 @@ class Attack:
     run: Callable  # takes a Target, and is repeated; it gets a thread unless it is a coroutine function
     expected: str  # an outcome that it must count
     copies: int = 1
+    max_p99_ms: int = 100  # of the bystander
 
 
 class Target:

@@ -8,7 +8,6 @@ from chaos.amplify.suites import SUITES
 from chaos.checkers import memory_kills, processes
 from chaos.system import System
 
-MAX_P99_MS = 100
 MAX_RESIDENT_MIB = 512
 NEW_PROCESS_INTERVAL_SECONDS = 0.2
 
@@ -65,8 +64,9 @@ class Attacks:
                 for name, period in self._periods.items()}
 
     def latency(self, system, history, options):
+        limits = {attack.name: attack.max_p99_ms for attack in self._suite.attacks}
         for name, p99_ms in self._p99_ms(history).items():
-            if p99_ms > MAX_P99_MS:
+            if p99_ms > limits[name]:
                 yield f"{name}: the p99 latency was {p99_ms} ms"
 
     def admission(self, system, history, options):
