@@ -215,6 +215,10 @@ struct RememberedResource {
   6: bool known_by_commits,
   /** A service has reported a table ID. */
   7: bool confirmed,
+  /** It has the finding `barrier_table_changed`. */
+  8: bool table_changed,
+  /** A stateless participant has recently voted from another database. */
+  9: bool misplaced_vote,
 }
 
 /** Version 2. */

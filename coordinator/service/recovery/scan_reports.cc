@@ -171,6 +171,11 @@ void ScanReports::inherit(const machine::RememberedResource& resource, const Sca
   report.is_known_by_commits = resource.is_known_by_commits;
   report.is_confirmed = resource.is_confirmed;
   report.is_active = resource.is_active;
+
+  // The record has no times, so these findings last for their whole period again.
+  if (resource.has_table_change) report.table_change = {.process = {}, .at_ms = need.at_ms};
+  if (resource.has_misplaced_vote) report.misplaced_vote_at_ms = need.at_ms;
+
   if (resource.is_active && !VOW_INJECTED_BUG(new_leader_needs_no_scan)) report.need = need;
 }
 
@@ -293,7 +298,7 @@ void ScanReports::sweep(std::uint64_t now_ms,
 
     const std::uint64_t keep_for_ms = report.stuck.empty() ? retention_ms : stuck_retention_ms;
     const bool is_recent = now_ms < report.heard_at_ms + keep_for_ms;
-    if (report.is_remembered() || report.table_change || is_recent) {
+    if (report.is_remembered() || is_recent) {
       ++it;
     } else {
       it = reports_.erase(it);
@@ -326,7 +331,9 @@ std::vector<machine::Command> ScanReports::changes_to(const machine::RememberedR
                                              .is_active = report.is_active,
                                              .is_pinned = report.is_pinned,
                                              .is_known_by_commits = report.is_known_by_commits,
-                                             .is_confirmed = report.is_confirmed};
+                                             .is_confirmed = report.is_confirmed,
+                                             .has_table_change = report.table_change.has_value(),
+                                             .has_misplaced_vote = report.misplaced_vote_at_ms.has_value()};
     const auto known = replicated.find(resource);
     if (known == replicated.end() || known->second != wanted) changes.emplace_back(wanted);
   }

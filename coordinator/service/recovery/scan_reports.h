@@ -114,7 +114,7 @@ struct ScanReport {
   bool needs_service = false;
   // A scan whose table ID was missing or differed from the one before.
   struct TableChange {
-    std::string process;
+    std::string process;  // empty if the scan was sent to an earlier leader
     std::uint64_t at_ms = 0;
   };
   std::optional<TableChange> table_change;            // the latest one that was accepted
@@ -128,7 +128,7 @@ struct ScanReport {
     return is_failing() || is_abandoned || !writes.error.empty() || table_change || misplaced_agent ||
            misplaced_vote_at_ms || (outbox && outbox->is_failing());
   }
-  [[nodiscard]] bool is_remembered() const { return is_active || is_pinned; }
+  [[nodiscard]] bool is_remembered() const { return is_active || is_pinned || table_change; }
   // Returns true if the resource is active, has been unserved since `time_ms`, and has no known reason to stay
   // active.
   [[nodiscard]] bool is_idle_since(std::uint64_t time_ms) const {

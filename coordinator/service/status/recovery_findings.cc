@@ -116,17 +116,21 @@ void add_failing_writes(const std::string& resource, const ScanReport& report, F
 
 void add_table_change(const std::string& resource, const ScanReport::TableChange& change,
                       std::uint64_t now_ms, Findings& findings) {
+  const bool is_inherited = change.process.empty();
+  const std::string process = is_inherited ? "A process" : change.process;
+  const std::string time =
+      is_inherited ? "before the last leader change" : humanize_duration(now_ms - change.at_ms) + " ago";
+
   add_finding(
       findings, "barrier_table_changed", Severity::critical,
       fmt::format(
-          "{} found the table vow_branch of {} missing, emptied or replaced {} ago, so cancellations "
+          "{} found the table vow_branch of {} missing, emptied or replaced {}, so cancellations "
           "and compensations may be skipped, and branches may have stayed prepared in another database.",
-          change.process, resource, humanize_duration(now_ms - change.at_ms)),
+          process, resource, time),
       fmt::format(
           "Connect all processes of {0} to one database, and keep migrations from dropping Vow's tables. "
           "Then restart the service, and run `vow audit --db {0}=URL` and `vow doctor --orphans`. This "
-          "finding ends an hour after the "
-          "last change.",
+          "finding ends after an hour without such a change or a leader change.",
           resource))
       .__set_resource(resource);
 }
@@ -155,7 +159,7 @@ void add_unproven_agent(const std::string& resource, const std::string& agent, F
       findings, "resource_abandoned", Severity::critical,
       fmt::format(
           "{} may have prepared branches that keep rows locked: its service is gone, and the database "
-          "of the agent {} has no commit of that service, so it may be another one.",
+          "of the agent {} has no recent commit of that service, so it may be another one.",
           resource, agent),
       "Compare the URL in the agent's file with that of the service, or start the service again.")
       .__set_resource(resource);
@@ -186,14 +190,14 @@ void add_misplaced_agent(const std::string& resource, const ScanReport& report, 
       .__set_resource(resource);
 }
 
-void add_misplaced_vote(const std::string& resource, std::uint64_t age_ms, Findings& findings) {
+void add_misplaced_vote(const std::string& resource, Findings& findings) {
   add_finding(findings, "agent_wrong_database", Severity::warning,
               fmt::format("A stateless participant prepared a branch of {} in another database than the "
-                          "agent's {} ago. Its vote was rejected, but no agent can finish that branch.",
-                          resource, humanize_duration(age_ms)),
+                          "agent's. Its vote was rejected, but no agent can finish that branch.",
+                          resource),
               "Compare the participant's database with the URL in the agent's file, and run `vow doctor "
-              "--orphans` on the wrong one. This finding ends an hour after the last such vote, or with the "
-              "leader's term.")
+              "--orphans` on the wrong one. This finding ends after an hour without such a vote or a "
+              "leader change.")
       .__set_resource(resource);
 }
 
@@ -273,8 +277,7 @@ void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& finding
     if (!report->writes.error.empty()) add_failing_writes(*resource, *report, findings);
     if (report->table_change) add_table_change(*resource, *report->table_change, now_ms, findings);
     if (report->misplaced_agent) add_misplaced_agent(*resource, *report, findings);
-    if (report->misplaced_vote_at_ms)
-      add_misplaced_vote(*resource, now_ms - *report->misplaced_vote_at_ms, findings);
+    if (report->misplaced_vote_at_ms) add_misplaced_vote(*resource, findings);
   }
 }
 

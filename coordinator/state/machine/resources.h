@@ -22,6 +22,9 @@ struct RememberedResource {
   bool is_pinned = false;     // an agent relies on the table ID, so the record stays until it is retired
   bool is_known_by_commits = false;  // its service sends no table ID
   bool is_confirmed = false;         // a service has reported a table ID
+  // The findings that no scan would raise again, because their branches are in another database.
+  bool has_table_change = false;
+  bool has_misplaced_vote = false;
   bool operator==(const RememberedResource&) const = default;
 };
 

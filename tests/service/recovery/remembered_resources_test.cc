@@ -9,6 +9,7 @@ using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
+using ::testing::IsSupersetOf;
 
 // The resource is "a", like the branch that vote() adds to it.
 class RememberedResourcesTest : public NodeCoordinatorTest {
@@ -379,7 +380,7 @@ TEST_F(RememberedResourcesTest, AgentWithoutCommitsDoesNotSpeakForAServiceWithou
   serve_as_agent();
   EXPECT_FALSE(send_scan(unproven).wrong_database);
   EXPECT_TRUE(is_abandoned());
-  EXPECT_THAT(findings(), Contains(HasSubstr("the agent agent/7 has no commit")));
+  EXPECT_THAT(findings(), Contains(HasSubstr("the agent agent/7 has no recent commit")));
 
   send_scan(agent_scan(7));
   EXPECT_FALSE(is_abandoned());
@@ -406,6 +407,26 @@ TEST_F(RememberedResourcesTest, ServiceOverridesTheTableIdOfAnAgent) {
   send_scan(service_scan({}, 9));
   EXPECT_THAT(finding_kinds(), ElementsAre("barrier_table_changed"));
   EXPECT_TRUE(send_scan(agent_scan(8)).wrong_database);
+}
+
+TEST_F(RememberedResourcesTest, FindingsAboutAnotherDatabaseOutlastTheTerm) {
+  node.advance(5'000);
+  const txn::SessionNumber agent = serve_as_agent();
+  send_scan(service_scan({}, 7));
+  send_scan(service_scan({}, 8));
+  send_scan(agent_scan(8));
+  EXPECT_EQ(vote_as_stateless(begin(), 7), Verdict::rolled_back);
+  close_session(agent);
+  node.advance(2'000);
+
+  node.restart_as_leader();
+  EXPECT_THAT(finding_kinds(), IsSupersetOf({"barrier_table_changed", "agent_wrong_database"}));
+  EXPECT_THAT(findings(), Contains(HasSubstr("before the last leader change")));
+
+  // Their end is replicated too.
+  node.advance(ScanReports::table_change_retention_ms + 2'000);
+  node.restart_as_leader();
+  EXPECT_THAT(finding_kinds(), IsEmpty());
 }
 
 TEST_F(RememberedResourcesTest, ServiceThatLacksTheTableIdRejectsTheAgent) {
