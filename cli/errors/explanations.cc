@@ -528,7 +528,7 @@ constexpr Explanation all_explanations[] = {
      "vow_xa has one marker for each committed xa branch, which proves the commit after a failover. vow_expiry records up to which time Vow's rows have expired. A resource creates both if the user may create tables, and fails otherwise.",
      "`vow doctor --fix` creates a missing table, and `vow doctor --print-sql` prints its SQL. Never drop these tables while services run, and exclude them from migration tools that drop unknown tables."},
     {"VOW-5170", "agent in the wrong database", "The agent's database is not the resource's, or nothing shows that it is.",
-     "The cluster knows the resource under the ID of another database, or a branch is missing from a database in which the resource has not committed recently. An agent in the wrong database would confirm rollbacks of branches that are still prepared.",
+     "The cluster knows the resource under the ID of another database, or a branch is missing from a database that no participant of the resource has reported. An agent in the wrong database would confirm rollbacks of branches that are still prepared.",
      "Compare the `url` in the agent's configuration with the service's. If the resource has moved to this database, finish the branches in the old one, and run `vow participants retire RESOURCE --reason ...`. See docs/operate/agent.md."},
     {"VOW-5171", "vow_resource", "Table vow_resource is missing, inaccessible or has unexpected columns.",
      "An agent registers each resource that it serves in this table, and a stateless participant reads that row in every branch. Other services do not need it.",

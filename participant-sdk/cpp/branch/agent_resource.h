@@ -29,7 +29,7 @@ class AgentResource {
   [[nodiscard]] virtual Condition condition() const = 0;
   // Returns true if the session with this cluster may announce the resource. Called under the client mutex.
   [[nodiscard]] virtual bool is_served_in(std::uint32_t cluster_id) const = 0;
-  // Returns true if a branch of the resource and the cluster has committed in the database within the retention. Reads tables.
+  // Returns true if a branch of the resource and the cluster has committed in the database within the last hour. Reads tables.
   [[nodiscard]] virtual bool has_commits(std::uint32_t cluster_id) = 0;
   // Handles a cluster's final response to a scan that carried `table_id`. Does not throw.
   virtual void on_scan(std::uint32_t cluster_id, std::int64_t table_id,

@@ -170,7 +170,7 @@ void AgentDatabase::finish(const wire::Command& command, const preparation& id) 
 }
 
 // A probe speaks only for the database that it runs in, where a branch that is prepared elsewhere looks rolled
-// back or lost. So it needs evidence that the resource's participants use this database.
+// back or lost. So it needs the word of the resource's participants that they use this database, or the branch's own marker.
 void AgentDatabase::finish_missing(const wire::Command& command, const preparation& id,
                                    std::uint32_t cluster_id) {
   const bool commits = command.action == wire::Action::commit;
@@ -178,12 +178,12 @@ void AgentDatabase::finish_missing(const wire::Command& command, const preparati
   const bool is_confirmed = ask_leader(cluster_id, table_id);
   store_.require_table_id(table_id);
 
-  if (!is_confirmed && !store_.has_commits(cluster_id)) {
+  if (!is_confirmed && !store_.has_marker(id)) {
     throw error(
         {.code = "VOW-5170",
-         .message =
-             fmt::format("{} is not prepared in {}, which has no commit of {}: {}", id.name(), url_, name_,
-                         commits ? "it is elsewhere, or lost" : "its rollback cannot be confirmed"),
+         .message = fmt::format(
+             "{} is not prepared in {}, and no participant of {} has reported that database: {}", id.name(),
+             url_, name_, commits ? "it is elsewhere, or lost" : "its rollback cannot be confirmed"),
          .remedy = "compare the agent's url for this resource with the service's, or start the service",
          .xid = id.xid,
          .outcome = outcome::unknown});

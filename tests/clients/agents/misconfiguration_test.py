@@ -1,6 +1,7 @@
 """A misconfigured agent names the database and the remedy, serves its other databases, and confirms nothing wrongly."""
 import contextlib
 import re
+import time
 
 from address import Address
 from agent import Agent
@@ -31,6 +32,10 @@ def new_user(database):
 
 
 class WrongDatabase(AgentTest):
+    def scope_of(self, database):
+        cluster_id = int(new_xid(self.cluster, 1), 32) >> 168
+        return scope(cluster_id, database.name)
+
     def test_known_resource_is_not_served_elsewhere(self):
         orders, stock = Database(shared(Postgres)), Database(shared(Postgres))
         self.agent(orders)
@@ -75,7 +80,12 @@ class WrongDatabase(AgentTest):
     @nightly
     def test_first_agent_on_the_wrong_database_does_not_hide_a_dead_service(self):
         orders, wrong = Database(shared(Postgres)), Database(shared(Postgres))
-        create_tables(orders)
+        for database in (orders, wrong):
+            create_tables(database)
+
+        # The resource has moved two hours ago.
+        key = self.scope_of(orders)
+        wrong.query(f"INSERT INTO vow_xa VALUES ({key}, {round((time.time() - 7200) * 1000)}, 'earlier', 'b', 1, 0)")
         misplaced = Agent(self.sandbox, self.cluster, {orders.name: wrong.url})
         misplaced.wait_until_serving()
 
@@ -84,7 +94,7 @@ class WrongDatabase(AgentTest):
         post(self.cluster, "/v1/reconcile", resource=orders.name, process="service")
         branch = self.prepare(orders)
         wait_until("the resource is abandoned", lambda: "resource_abandoned" in self.finding_kinds(), 60, interval=0.5)
-        self.assertIn("has no commit", self.cluster.vow("status", exit_codes=(1, 2)))
+        self.assertIn("has no recent commit", self.cluster.vow("status", exit_codes=(1, 2)))
 
         misplaced.process.kill()
         wait_until("the resource is retired",
@@ -110,17 +120,30 @@ class WrongDatabase(AgentTest):
         database.query("DROP TRIGGER closed ON vow_branch; UPDATE vow_branch SET nonce = nonce - 1 WHERE branch = 'id'")
         self.wait_for_count(agent, "rollbacks", 1)
 
-    def test_expiry_bound_is_no_evidence_of_the_right_database(self):
+    def test_earlier_commits_are_no_evidence_of_the_right_database(self):
         orders, former = Database(shared(Mysql)), Database(shared(Postgres))
         for database in (orders, former):
             create_tables(database)
-        cluster_id = int(new_xid(self.cluster, 1), 32) >> 168
-        former.query(f"INSERT INTO vow_expiry VALUES ({scope(cluster_id, orders.name)}, 1)")
+        key = self.scope_of(orders)
+        former.query(f"INSERT INTO vow_expiry VALUES ({key}, 1)")
+        former.query(f"INSERT INTO vow_xa VALUES ({key}, {round(time.time() * 1000)}, 'earlier', 'b', 1, 0)")
         agent = Agent(self.sandbox, self.cluster, {orders.name: former.url})
         agent.wait_until_serving()
 
-        branch = self.prepare(orders).vote_as_service().commit()
-        self.wait_for_log(agent, "VOW-5170", branch.name, "has no commit")
+        committed = self.prepare(orders).vote_as_service().commit()
+        self.wait_for_log(agent, "VOW-5170", committed.name, "it is elsewhere, or lost")
+        rolled_back = self.prepare(orders).vote_as_service().roll_back()
+        self.wait_for_log(agent, "VOW-5170", rolled_back.name, "its rollback cannot be confirmed")
+
+    def test_own_marker_is_evidence_of_a_commit(self):
+        for server in (Postgres, Mysql):
+            database = Database(shared(server))
+            agent = self.agent(database)
+            branch = self.prepare(database).vote_as_service()
+            branch.finish_manually("COMMIT")
+
+            branch.commit()
+            self.wait_for_count(agent, "commits", 1)
 
     def test_replaced_database_is_withdrawn(self):
         database = Database(shared(Postgres))
@@ -136,6 +159,15 @@ class WrongDatabase(AgentTest):
 
         database.query("DROP TABLE vow_xa")
         wait_until("the scans fail", lambda: "vow_xa has been dropped" in
+                   self.cluster.vow("status", exit_codes=(0, 1, 2)), interval=0.5)
+
+    def test_dropped_expiry_table_is_a_finding(self):
+        database = Database(shared(Postgres))
+        self.agent(database)
+
+        database.query("DROP TABLE vow_expiry")
+        database.query(f"INSERT INTO vow_xa VALUES ({self.scope_of(database)}, 1, 'expired', 'b', 1, 0)")
+        wait_until("the scans fail", lambda: "vow_expiry has been dropped" in
                    self.cluster.vow("status", exit_codes=(0, 1, 2)), interval=0.5)
 
     def test_logical_replica_is_rejected(self):

@@ -10,6 +10,8 @@
 namespace vow::sql {
 namespace {
 
+constexpr std::int64_t recent_commit_ms = 3'600'000;
+
 std::string table_id_condition(std::int64_t id) {
   return fmt::format("xid = '{}' and branch = 'id' and nonce = {}", txn::to_string(txn::Xid()), id);
 }
@@ -57,11 +59,21 @@ bool Store::update_table_id_row(std::int64_t id) {
   return is_updated;
 }
 
-// A row with the nonce 0 is only the trace of a probe. The expiry bound is no evidence: it outlives a move of the
-// resource, and the rows of another resource can raise it.
+// Neither old markers nor the expiry bound are evidence, because they outlive a move of the resource. A row with
+// the nonce 0 is only the trace of a probe.
 bool Store::has_commits(std::uint32_t cluster_id) {
-  const std::string lookup = fmt::format("select 1 from {} where scope = {} and nonce <> 0 limit 1",
-                                         table(marker_schema), scope_of(cluster_id, resource_));
+  return has_marker_where(fmt::format("scope = {} and deadline > (select {}) - {} and nonce <> 0",
+                                      scope_of(cluster_id, resource_), dialect_.now, recent_commit_ms));
+}
+
+bool Store::has_marker(const preparation& id) {
+  return has_marker_where(
+      fmt::format("(scope, deadline, xid, branch) = ({}) and nonce <> 0", marker_key(resource_, id)));
+}
+
+bool Store::has_marker_where(const std::string& condition) {
+  const std::string lookup =
+      fmt::format("select 1 from {} where {} limit 1", table(marker_schema), condition);
 
   std::optional<bool> is_found;
   with_table("reading vow_xa", [&](const RunFunction& run) { is_found = !run(lookup).rows.empty(); });

@@ -107,8 +107,10 @@ class Store : public record::store {
   void register_resource(std::uint32_t cluster_id, std::int64_t id);
   // Commits a change to the row of the table ID. Returns false if the database has another ID, or none.
   [[nodiscard]] bool update_table_id_row(std::int64_t id);
-  // Returns true if vow_xa shows a commit of this resource in the cluster. Throws if the table is missing.
+  // Returns true if vow_xa shows a recent commit of this resource in the cluster. Throws if the table is missing.
   [[nodiscard]] bool has_commits(std::uint32_t cluster_id);
+  // Returns true if vow_xa shows a commit of the branch, which only a probe can prove. Throws as above.
+  [[nodiscard]] bool has_marker(const preparation& id);
 
  protected:
   // with_table() calls `use` outside a transaction, possibly more than once. A missing table is a no-op.
@@ -139,6 +141,7 @@ class Store : public record::store {
                                                 const std::string& condition);
   // Returns a query that yields the resource's scope only in the database with this table ID.
   [[nodiscard]] std::string scope_query(std::uint32_t cluster_id, std::int64_t id);
+  [[nodiscard]] bool has_marker_where(const std::string& condition);
   [[nodiscard]] std::int64_t now_ms(const RunFunction& run) const;
   // Returns the time before which rows have expired.
   [[nodiscard]] std::int64_t cutoff(const RunFunction& run, const expiry_scope& scope) const;

@@ -1,5 +1,6 @@
 // The parts of sql::Store that use vow_xa and vow_expiry. docs/internals/participant-sql.md specifies the statements.
 #include <algorithm>
+#include <stdexcept>
 
 #include <fmt/format.h>
 
@@ -113,10 +114,13 @@ void Store::delete_below(std::uint32_t cluster_id, std::int64_t cutoff, const st
                               scope_of(cluster_id, resource_), cutoff);
   }
 
+  bool has_bound = raise_bound.empty();
   with_table("removing expired rows", [&](const RunFunction& run) {
     if (!raise_bound.empty()) run(raise_bound);
+    has_bound = true;
     run(statement);
   });
+  if (!has_bound) throw std::runtime_error("vow_expiry has been dropped; run `vow doctor --fix`");
 }
 
 bool Store::remove_expired_markers(const expiry_scope& scope) {
