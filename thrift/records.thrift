@@ -211,7 +211,7 @@ struct RememberedResource {
   4: bool active,
   /** An agent has scanned it with this ID or an earlier one, so the record stays until the resource is retired. */
   5: bool pinned,
-  /** The latest scan of a service had no table ID, so only commits identify its database. */
+  /** A service has started, failed to scan, or scanned without a table ID, and no participant has sent one since. */
   6: bool known_by_commits,
   /** A service has reported a table ID. */
   7: bool confirmed,

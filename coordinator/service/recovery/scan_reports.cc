@@ -32,6 +32,7 @@ void add_stuck_branches(ScanReport::Groups& groups, const std::vector<wire::Foun
 
 void record_health(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
   if (!scan.error.empty()) report.error = scan.error;
+  if (!scan.error.empty() && !scan.is_agent) report.is_known_by_commits = true;
   if (!scan.write_error.empty() || scan.process == report.writes.process)
     report.writes = {scan.write_error, scan.process, now_ms};
 }
@@ -182,7 +183,11 @@ void ScanReports::inherit(const machine::RememberedResource& resource, const Sca
 void ScanReports::on_served(const std::string& resource, const std::string& principal, Presence presence,
                             std::uint64_t now_ms) {
   ScanReport* const report = find_or_add(resource, principal, /*has_problem=*/false, now_ms);
-  if (report != nullptr) update_presence(*report, presence, now_ms);
+  if (report == nullptr) return;
+
+  // A new process may use another database than its predecessor, and can vote before its first scan.
+  if (presence == Presence::service) report->is_known_by_commits = true;
+  update_presence(*report, presence, now_ms);
 }
 
 void ScanReports::require_scan(const std::string& resource, const ScanNeed& need) {
@@ -221,6 +226,7 @@ bool ScanReports::rejects_voter(const std::string& resource, std::int64_t table_
     return true;
   }
   report.is_confirmed = true;
+  report.is_known_by_commits = false;  // The resource may no longer have a service that could scan it.
   return false;
 }
 

@@ -107,7 +107,7 @@ struct ScanReport {
   std::int64_t table_id = 0;         // the latest valid one, or -1 if the service lacks the ID of its agent
   bool is_pinned = false;            // an agent has reported a table ID, so the resource is never released
   bool is_confirmed = false;         // a service or a voter has reported the table ID
-  bool is_known_by_commits = false;  // its service sends no table ID
+  bool is_known_by_commits = false;  // the latest service has sent no table ID
   // The agent of the latest scan, if nothing shows that its database is the service's.
   std::string unproven_agent;
   // The latest scan was an agent's, and listed barrier rows from before the need.

@@ -295,6 +295,24 @@ TEST_F(RememberedResourcesTest, VoteNeedsAKnownTableIdAndConfirmsIt) {
   EXPECT_THAT(finding_kinds(), ElementsAre("barrier_table_changed"));
 }
 
+TEST_F(RememberedResourcesTest, ServiceDoesNotInheritTheConfirmationOfItsPredecessor) {
+  node.advance(5'000);
+  send_scan(service_scan({}, 7));
+  serve();
+  EXPECT_FALSE(send_scan(agent_scan(7)).is_confirmed);
+  send_scan(service_scan({}, 7));
+  EXPECT_TRUE(send_scan(agent_scan(7)).is_confirmed);
+
+  ReconcileRequest failed = service_scan();
+  failed.scan.page = 0;
+  failed.scan.error = "permission denied";
+  send_scan(failed);
+  EXPECT_FALSE(send_scan(agent_scan(7)).is_confirmed);
+
+  EXPECT_EQ(vote_as_stateless(begin(), 7), Verdict::accepted);
+  EXPECT_TRUE(send_scan(agent_scan(7)).is_confirmed);
+}
+
 TEST_F(RememberedResourcesTest, ResourcesThatShareATableKeepEachOthersRows) {
   const auto bound_of = [&](const char* resource, std::int64_t table_id) {
     ReconcileRequest request = service_scan({}, table_id);
@@ -387,8 +405,9 @@ TEST_F(RememberedResourcesTest, AgentWithoutCommitsDoesNotSpeakForAServiceWithou
 }
 
 TEST_F(RememberedResourcesTest, AgentNeedsNoCommitsIfTheServiceHasSentATableId) {
+  serve();
   send_scan(service_scan({}, 7));
-  abandon();
+  node.advance(outage_ms);
 
   ReconcileRequest scan = agent_scan(7);
   scan.scan.__set_lacks_commits(true);
