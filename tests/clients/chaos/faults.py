@@ -51,6 +51,14 @@ class LongServiceFault(ServiceFault):
     def applies_to(self, options):
         return options.workload == "bank"  # The others do not measure how long a branch stays prepared.
 
+    def targets(self, system, options):
+        """With agents, a service that they do not serve would test nothing new."""
+        services = super().targets(system, options)
+        if not options.agents:
+            return services
+        return {name: service for name, service in services.items()
+                if service.database.server in system.agent_servers()}
+
 
 class AgentFault(Fault):
     def applies_to(self, options):
