@@ -134,8 +134,18 @@ class Program:
 
     def sessions(self):
         """Returns the IDs of the program's sessions that the leader has."""
+        return {session["session"] for session in self._describe_sessions()}
+
+    def wait_for_final_session(self):
+        """Waits until the program polls for its resource, its step and its saga. Each can replace the session before."""
+        def is_final():
+            return [(session["polling"], len(session["resources"])) for session in self._describe_sessions()] == [(True, 3)]
+
+        wait_until(f"{self.name} has announced everything", is_final)
+
+    def _describe_sessions(self):
         sessions = self._cluster.get("/v1/sessions")["sessions"]
-        return {session["session"] for session in sessions if session["process"] == self._environment["VOW_PROCESS"]}
+        return [session for session in sessions if session["process"] == self._environment["VOW_PROCESS"]]
 
     def end_partition(self):
         """Heals the network, and waits for the program's next scan. Until then, it may reject work without waiting."""

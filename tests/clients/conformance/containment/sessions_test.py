@@ -15,12 +15,19 @@ COORDINATOR_TIMEOUT = 5
 PROMPT_SECONDS = 1
 
 
+def add_mortal_initiator(bank, sdk):
+    """Returns a program whose next transaction ends with it. One from a replaced session would wait for its deadline."""
+    program = bank.add(sdk, "sqlite")
+    program.wait_for_final_session()
+    return program
+
+
 @for_each_sdk
 class DeadInitiator(ContainmentTest):
     @nightly_except(GO)
     def test_transaction_of_a_killed_initiator_is_rolled_back(self):
         def scenario(bank, service):
-            initiator = bank.add(self.sdk, "sqlite")
+            initiator = add_mortal_initiator(bank, self.sdk)
             with undecided(bank.transfer(MODES, [initiator, service])):
                 [transaction] = bank.cluster.unfinished_transactions()
                 with self.assert_ends_within(3.5):
@@ -36,7 +43,7 @@ class DeadInitiator(ContainmentTest):
     @nightly
     def test_transaction_of_a_frozen_initiator_is_rolled_back(self):
         def scenario(bank, service):
-            initiator = bank.add(self.sdk, "sqlite")
+            initiator = add_mortal_initiator(bank, self.sdk)
             with undecided(bank.transfer(MODES, [initiator, service])) as running:
                 with initiator.paused(), self.assert_ends_within(13):
                     service.database.wait_until_unlocked(account=0)
@@ -59,7 +66,7 @@ class LiveInitiator(ContainmentTest):
 
         endpoints = {"VOW_ENDPOINTS": f"127.0.0.1:{first.port},127.0.0.1:{second.port}"}
         initiator = bank.add(self.sdk, "sqlite", endpoints)
-        witness = bank.add(self.sdk, "sqlite")
+        witness = add_mortal_initiator(bank, self.sdk)
         service = bank.add(self.sdk, "postgres")
 
         with undecided(bank.transfer(MODES, [initiator, service], account=0)) as running:
