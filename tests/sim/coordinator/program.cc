@@ -47,10 +47,13 @@ void CoordinatorProgram::check_memory(NodeId node) {
   const services::Leader* const leader = coordinator_.leader_state();
   const bool has_resumed = leader != nullptr && leader->transactions().counters().resumed > 0;
   const std::size_t used = has_resumed ? replica_.machine().bytes() : status.state_bytes();
-  if (used > status.state_quota_bytes() + locks::LockTable::lease_bytes) {
-    throw Violation(
-        "the state stays within its quota",
-        fmt::format("node {} uses {} of {} bytes", node.value(), used, status.state_quota_bytes()));
+
+  // Running sagas may store outputs until the quota is exceeded by an eighth (Ledger::admit_output).
+  const std::size_t quota = status.state_quota_bytes();
+  const std::size_t for_outputs = std::min(quota / 8, replica_.machine().sagas().bytes());
+  if (used > quota + std::max(for_outputs, locks::LockTable::lease_bytes)) {
+    throw Violation("the state stays within its quota",
+                    fmt::format("node {} uses {} of {} bytes", node.value(), used, quota));
   }
   if (leader != nullptr &&
       leader->ledger().usage(services::Limit::state).level() == services::LimitUsage::Level::reached)
