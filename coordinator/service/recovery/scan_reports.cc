@@ -30,9 +30,14 @@ void add_stuck_branches(ScanReport::Groups& groups, const std::vector<wire::Foun
   }
 }
 
+// Notes that a service may use another database than the known one, until a participant reports the ID again.
+void suspend_confirmation(ScanReport& report) {
+  if (report.is_confirmed || report.is_pinned) report.is_known_by_commits = true;
+}
+
 void record_health(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
   if (!scan.error.empty()) report.error = scan.error;
-  if (!scan.error.empty() && !scan.is_agent) report.is_known_by_commits = true;
+  if (!scan.error.empty() && !scan.is_agent) suspend_confirmation(report);
   if (!scan.write_error.empty() || scan.process == report.writes.process)
     report.writes = {scan.write_error, scan.process, now_ms};
 }
@@ -186,7 +191,7 @@ void ScanReports::on_served(const std::string& resource, const std::string& prin
   if (report == nullptr) return;
 
   // A new process may use another database than its predecessor, and can vote before its first scan.
-  if (presence == Presence::service) report->is_known_by_commits = true;
+  if (presence == Presence::service) suspend_confirmation(*report);
   update_presence(*report, presence, now_ms);
 }
 
