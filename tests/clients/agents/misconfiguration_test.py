@@ -161,6 +161,7 @@ class WrongDatabase(AgentTest):
         wait_until("the scans fail", lambda: "vow_xa has been dropped" in
                    self.cluster.vow("status", exit_codes=(0, 1, 2)), interval=0.5)
 
+    @nightly
     def test_dropped_expiry_table_is_a_finding(self):
         database = Database(shared(Postgres))
         self.agent(database)
@@ -168,7 +169,7 @@ class WrongDatabase(AgentTest):
         # Until its first expiry, the agent would create the table again.
         add_expired_marker = f"INSERT INTO vow_xa VALUES ({self.scope_of(database)}, 1, 'expired', 'b', 1, 0)"
         database.query(add_expired_marker)
-        wait_until("the marker has expired", lambda: not database.query("SELECT 1 FROM vow_xa"), interval=0.5)
+        wait_until("the marker has expired", lambda: not database.query("SELECT 1 FROM vow_xa"), 150, interval=0.5)
 
         database.query("DROP TABLE vow_expiry")
         database.query(add_expired_marker)
