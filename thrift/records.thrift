@@ -212,7 +212,7 @@ struct RememberedResource {
   /** An agent has scanned it with this ID or an earlier one, so the record stays until the resource is retired. */
   5: bool pinned,
   /** A service has started, failed to scan, or scanned without a table ID, and no participant has sent one since. */
-  6: bool known_by_commits,
+  6: bool unidentified_service,
   /** A service has reported a table ID. */
   7: bool confirmed,
   /** It has the finding `barrier_table_changed`. */

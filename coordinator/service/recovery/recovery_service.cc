@@ -96,7 +96,7 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
   if (report == nullptr) return response;
 
   if (request.scan.is_agent) {
-    const bool is_known = request.scan.table_id == report->table_id && !report->is_known_by_commits;
+    const bool is_known = request.scan.table_id == report->table_id && !report->has_unidentified_service;
     response.__set_is_confirmed(is_known && report->is_confirmed);
   } else if (report->is_pinned) {
     response.__set_wants_table_id(true);

@@ -30,14 +30,9 @@ void add_stuck_branches(ScanReport::Groups& groups, const std::vector<wire::Foun
   }
 }
 
-// Notes that a service may use another database than the known one, until a participant reports the ID again.
-void suspend_confirmation(ScanReport& report) {
-  if (report.is_confirmed || report.is_pinned) report.is_known_by_commits = true;
-}
-
 void record_health(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
   if (!scan.error.empty()) report.error = scan.error;
-  if (!scan.error.empty() && !scan.is_agent) suspend_confirmation(report);
+  if (!scan.error.empty() && !scan.is_agent) report.has_unidentified_service = true;
   if (!scan.write_error.empty() || scan.process == report.writes.process)
     report.writes = {scan.write_error, scan.process, now_ms};
 }
@@ -63,7 +58,7 @@ void record_table_id(ScanReport& report, const wire::ReconcileRequest& scan, std
 
 // Returns true if the scan is an agent's, and nothing shows that its database is that of the resource's service.
 bool is_unproven(const ScanReport& report, const wire::ReconcileRequest& scan) {
-  return scan.is_agent && scan.lacks_commits && report.is_known_by_commits;
+  return scan.is_agent && scan.lacks_commits && report.has_unidentified_service;
 }
 
 // A failed scan keeps the last known state. A service's successful one without an outbox shows that the table is gone.
@@ -104,7 +99,7 @@ void compare_with_need(ScanReport& report, const wire::ReconcileRequest& scan,
 // Replaces the findings with those of a complete scan.
 void finish_scan(ScanReport& report, const wire::ReconcileRequest& scan, ScanReport::Groups&& seen,
                  std::uint64_t now_ms) {
-  if (!scan.is_agent) report.is_known_by_commits = scan.table_id == 0;
+  if (!scan.is_agent) report.has_unidentified_service = scan.table_id == 0;
   const bool is_conclusive = !is_unproven(report, scan);
   report.unproven_agent = is_conclusive ? std::string() : scan.process;
   report.needs_service = report.pending.needs_service;
@@ -174,7 +169,7 @@ void ScanReports::inherit(const machine::RememberedResource& resource, const Sca
   ScanReport& report = add(resource.name, resource.principal, need.at_ms);
   report.table_id = resource.table_id;
   report.is_pinned = resource.is_pinned;
-  report.is_known_by_commits = resource.is_known_by_commits;
+  report.has_unidentified_service = resource.has_unidentified_service;
   report.is_confirmed = resource.is_confirmed;
   report.is_active = resource.is_active;
 
@@ -191,7 +186,7 @@ void ScanReports::on_served(const std::string& resource, const std::string& prin
   if (report == nullptr) return;
 
   // A new process may use another database than its predecessor, and can vote before its first scan.
-  if (presence == Presence::service) suspend_confirmation(*report);
+  if (presence == Presence::service) report->has_unidentified_service = true;
   update_presence(*report, presence, now_ms);
 }
 
@@ -231,7 +226,7 @@ bool ScanReports::rejects_voter(const std::string& resource, std::int64_t table_
     return true;
   }
   report.is_confirmed = true;
-  report.is_known_by_commits = false;  // The resource may no longer have a service that could scan it.
+  report.has_unidentified_service = false;  // The resource may no longer have a service that could scan it.
   return false;
 }
 
@@ -341,7 +336,7 @@ std::vector<machine::Command> ScanReports::changes_to(const machine::RememberedR
                                              .table_id = report.table_id,
                                              .is_active = report.is_active,
                                              .is_pinned = report.is_pinned,
-                                             .is_known_by_commits = report.is_known_by_commits,
+                                             .has_unidentified_service = report.has_unidentified_service,
                                              .is_confirmed = report.is_confirmed,
                                              .has_table_change = report.table_change.has_value(),
                                              .has_misplaced_vote = report.misplaced_vote_at_ms.has_value()};

@@ -104,10 +104,12 @@ struct ScanReport {
     std::string process;
     std::uint64_t at_ms = 0;
   } writes;
-  std::int64_t table_id = 0;         // the latest valid one, or -1 if the service lacks the ID of its agent
-  bool is_pinned = false;            // an agent has reported a table ID, so the resource is never released
-  bool is_confirmed = false;         // a service or a voter has reported the table ID
-  bool is_known_by_commits = false;  // the latest service has sent no table ID
+  std::int64_t table_id = 0;  // the latest valid one, or -1 if the service lacks the ID of its agent
+  bool is_pinned = false;     // an agent has reported a table ID, so the resource is never released
+  bool is_confirmed = false;  // a service or a voter has reported the table ID
+  // A service has started, failed to scan or scanned without a table ID, and no participant has sent one since.
+  // That service may use another database than the known one.
+  bool has_unidentified_service = false;
   // The agent of the latest scan, if nothing shows that its database is the service's.
   std::string unproven_agent;
   // The latest scan was an agent's, and listed barrier rows from before the need.

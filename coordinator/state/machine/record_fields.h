@@ -49,7 +49,8 @@ void map_fields(auto& codec, Is<FinishRecovery> auto& v) { schema::FinishRecover
 void map_fields(auto& codec, Is<RecordBackup> auto& v) { schema::RecordBackup(codec, v.timestamp_ms); }
 void map_fields(auto& codec, Is<RememberedResource> auto& v) {
   schema::RememberedResource(codec, v.name, v.principal, v.table_id, v.is_active, v.is_pinned,
-                             v.is_known_by_commits, v.is_confirmed, v.has_table_change, v.has_misplaced_vote);
+                             v.has_unidentified_service, v.is_confirmed, v.has_table_change,
+                             v.has_misplaced_vote);
 }
 void map_fields(auto& codec, Is<ForgetResource> auto& v) { schema::ForgetResource(codec, v.name); }
 void map_fields(auto& codec, Is<RestoreInfo> auto& v) {

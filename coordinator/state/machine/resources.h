@@ -20,8 +20,8 @@ struct RememberedResource {
   std::int64_t table_id = 0;  // 0 if no scan has reported one
   bool is_active = false;     // it has been served, and may have prepared branches
   bool is_pinned = false;     // an agent relies on the table ID, so the record stays until it is retired
-  bool is_known_by_commits = false;  // the latest service has sent no table ID
-  bool is_confirmed = false;         // a service has reported a table ID
+  bool has_unidentified_service = false;  // no table ID has arrived since a service started or failed
+  bool is_confirmed = false;              // a service has reported a table ID
   // The findings that no scan would raise again, because their branches are in another database.
   bool has_table_change = false;
   bool has_misplaced_vote = false;

@@ -404,6 +404,16 @@ TEST_F(RememberedResourcesTest, AgentWithoutCommitsDoesNotSpeakForAServiceWithou
   EXPECT_FALSE(is_abandoned());
 }
 
+TEST_F(RememberedResourcesTest, AgentWithoutCommitsDoesNotSpeakForAServiceThatNeverScanned) {
+  abandon();
+
+  ReconcileRequest unproven = agent_scan(7);
+  unproven.scan.__set_lacks_commits(true);
+  serve_as_agent();
+  send_scan(unproven);
+  EXPECT_TRUE(is_abandoned());
+}
+
 TEST_F(RememberedResourcesTest, AgentNeedsNoCommitsIfTheServiceHasSentATableId) {
   serve();
   send_scan(service_scan({}, 7));

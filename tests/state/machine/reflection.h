@@ -44,7 +44,7 @@ VOW_REFLECT(txn::ForceOutcome, timestamp_ms, xid, committed, preparations, opera
 VOW_REFLECT(FinishRecovery, timestamp_ms)
 VOW_REFLECT(RestoreInfo, restored_ms, backup_ms, operator_name, reason, is_recovering, resources)
 VOW_REFLECT(RecordBackup, timestamp_ms)
-VOW_REFLECT(RememberedResource, name, principal, table_id, is_active, is_pinned, is_known_by_commits,
+VOW_REFLECT(RememberedResource, name, principal, table_id, is_active, is_pinned, has_unidentified_service,
             is_confirmed, has_table_change, has_misplaced_vote)
 VOW_REFLECT(ForgetResource, name)
 VOW_REFLECT(txn::TimeReset, term, time_ms, previous_horizon_ms)
