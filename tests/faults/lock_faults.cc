@@ -48,6 +48,7 @@ class Cluster {
     client_options result;
     result.endpoints = nodes->endpoints();
     result.lease_ttl = lease;
+    result.coordinator_timeout = 2min;  // The nodes may be slow to start or to fail over.
     result.call_timeout = std::min<std::chrono::milliseconds>(lease / 2, 2s);
     return result;
   }

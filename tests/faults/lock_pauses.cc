@@ -35,6 +35,7 @@ void run_worker(const Database& database, std::uint16_t coordinator, SharedState
   client_options options;
   options.endpoints = {fmt::format("127.0.0.1:{}", coordinator)};
   options.lease_ttl = lease;
+  options.coordinator_timeout = 2min;  // The node may be slow to start.
   client sdk_client(options);
   const auto db = database.serve(sdk_client);
   while (!shared.stopping) {

@@ -221,6 +221,7 @@ TEST_F(Upgrade, RollsBackUntilFinalized) {
   await_healthy();
   client_options options;
   options.endpoints = {address(0, client), address(1, client), address(2, client)};
+  options.coordinator_timeout = std::chrono::minutes(2);  // The nodes may be slow to start or to fail over.
   Load load(options, directory_.path());
   load.expect_progress();
 

@@ -158,6 +158,7 @@ int main(int argc, char** argv) {
   std::stringstream addresses(argv[2]);
   for (std::string endpoint; std::getline(addresses, endpoint, ',');) options.endpoints.push_back(endpoint);
   options.process = std::string(argv[1]) + ' ' + argv[10];
+  options.coordinator_timeout = std::chrono::minutes(2);  // The nodes may be slow to start or to fail over.
   options.call_timeout = std::chrono::milliseconds(500);
   options.recovery_interval = std::chrono::milliseconds(200);
   options.recovery_age = std::chrono::milliseconds(400);

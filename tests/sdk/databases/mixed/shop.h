@@ -25,6 +25,7 @@ struct ShopAddresses {
 
 inline client_options client_options_for(const ShopAddresses& places) {
   client_options options;
+  options.coordinator_timeout = std::chrono::minutes(2);  // The nodes may be slow to start or to fail over.
   for (std::size_t from = 0; from <= places.coordinators.size();) {
     const std::size_t comma = std::min(places.coordinators.find(',', from), places.coordinators.size());
     options.endpoints.push_back(places.coordinators.substr(from, comma - from));
