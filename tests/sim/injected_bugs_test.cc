@@ -54,7 +54,7 @@ std::vector<InjectedBug> simulator_bugs() {
 
 std::uint64_t first_seed_for(const InjectedBug& bug) {
   // This bug may need more than max_seeds. If the schedules change, find another seed with `./dev sim --inject`.
-  if (std::string_view(bug.name) == "rows_expire_before_decision") return 30'513'592'864'552;
+  if (std::string_view(bug.name) == "rows_expire_before_decision") return 30'513'592'864'893;
 
   return bug.detector == InjectedBug::Detector::lost_backups ? first_seed_without_backups : 1'000'000;
 }
@@ -63,27 +63,27 @@ std::uint64_t first_seed_for(const InjectedBug& bug) {
 // around, so a stale offset only costs time; the test then prints a better one.
 std::uint64_t seed_offset(std::string_view bug) {
   static const std::map<std::string_view, std::uint64_t> caught_by{
-      {"saga_timeout_overrides_signal", 92},  {"saga_run_not_reassigned", 129},
+      {"saga_timeout_overrides_signal", 105}, {"saga_run_not_reassigned", 129},
       {"saga_aborts_unseen_steps", 130},      {"rolls_back_on_changed_vote", 17},
       {"restore_presumes_abort", 56},         {"empty_restore_presumes_abort", 32},
       {"reconcile_rolls_back_open", 16},      {"finished_before_resumed", 21},
       {"aborts_deciding_by_rollback", 19},    {"admits_beyond_state_quota", 56},
       {"change_before_own_entry", 40},        {"checksum_ignored", 143},
-      {"commit_ignores_deadline", 37},        {"drops_tombstones_early", 64},
-      {"ended_session_commits", 560},         {"failed_fsync_retried", 96},
+      {"commit_ignores_deadline", 63},        {"drops_tombstones_early", 99},
+      {"ended_session_commits", 715},         {"failed_fsync_retried", 96},
       {"high_term_never_approached", 48},     {"joint_step_skipped", 38},
-      {"lease_renewed_without_majority", 18}, {"transaction_lock_expires_with_lease", 146},
+      {"lease_renewed_without_majority", 18}, {"transaction_lock_expires_with_lease", 184},
       {"lock_query_not_linearizable", 60},    {"lock_revoked_immediately", 72},
       {"missing_commits_ignored", 64},        {"previous_entry_not_compared", 75},
-      {"restore_applies_log_tail", 288},      {"restore_resumes_sagas", 34},
+      {"restore_applies_log_tail", 406},      {"restore_resumes_sagas", 34},
       {"rolls_back_on_overloaded", 692},      {"truncation_ignores_pending_writes", 177},
-      {"unnamed_branch_rolls_back", 136},     {"lock_granted_after_release", 39},
+      {"unnamed_branch_rolls_back", 238},     {"lock_granted_after_release", 39},
       {"shared_lock_skips_queue", 19},        {"read_confirmed_by_older_round", 89},
       {"saga_closes_unseen_steps", 32},       {"stale_votes_counted", 43},
       {"placement_before_own_entry", 253},    {"other_cluster_serves_locks_and_keys", 13},
       {"hold_before_resumed", 687},           {"hold_released_without_majority", 137},
-      {"completion_before_resumed", 37},      {"unserved_before_outcome", 78},
-      {"report_timeout_ignored", 30},         {"expiry_needs_no_scan", 47},
+      {"completion_before_resumed", 37},      {"unserved_before_outcome", 105},
+      {"report_timeout_ignored", 30},         {"expiry_needs_no_scan", 113},
       {"saga_skipped_step_compensated", 18},
   };
   return caught_by.contains(bug) ? caught_by.at(bug) : 0;
