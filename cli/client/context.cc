@@ -90,7 +90,8 @@ client_options Context::sdk_options() const {
   return {.ca_file = credentials.files.ca_file,
           .cert_file = credentials.files.cert_file,
           .key_file = credentials.files.key_file,
-          .token = credentials.token};
+          .token = credentials.token,
+          .log = [](log_level, std::string_view) {}};  // A command's final error has the cause.
 }
 
 std::vector<Context> Context::clusters() const {

@@ -48,7 +48,7 @@ class ResumeOnLoop {
 };
 
 // Awaits client.run(). Returns the result of `body`, or throws.
-template <vow::blocking<vow::tx&> Body, class Result = std::invoke_result_t<Body&, vow::tx&>>
+template <vow::transaction_body<vow::tx&> Body, class Result = vow::body_value<Body>>
 drogon::Task<Result> async_run(vow::client& client, std::string name, vow::run_options options, Body body) {
   if constexpr (std::is_void_v<Result>) {
     const auto start = [&](ResumeOnLoop::Callback done) {
@@ -57,7 +57,7 @@ drogon::Task<Result> async_run(vow::client& client, std::string name, vow::run_o
     co_await ResumeOnLoop(start);
   } else {
     std::optional<Result> result;
-    const auto work = [&](vow::tx& tx) { result.emplace(body(tx)); };
+    const auto work = [&](vow::tx& tx) { vow::run_body(body, tx, result); };
     const auto start = [&](ResumeOnLoop::Callback done) { client.run_async(name, work, done, options); };
     co_await ResumeOnLoop(start);
     co_return *std::move(result);

@@ -7,8 +7,9 @@ vow_library(sdk
     propagation/context.cc propagation/dedup_cache.cc recovery/outcome_resolver.cc recovery/recovery.cc saga/saga_runner.cc saga/step_json.cc
     session/ack_batcher.cc session/clusters.cc session/coordinator_session.cc session/leader_monitor.cc support/errors.cc support/runtime.cc support/thread_pool.cc support/trace_span.cc
     tcc/actions.cc tcc/barrier.cc tcc/saga_steps.cc transaction/commit.cc transaction/registered.cc transaction/retry_loop.cc transaction/served_request.cc transaction/transaction.cc
+    support/work_scope.cc
     databases/doctor/doctor.cc databases/mysql/branch_table.cc databases/mysql/check.cc databases/mysql/error_mapping.cc databases/mysql/names.cc
-    databases/mysql/server_errors.cc
+    databases/mysql/lock_timeout_watch.cc databases/mysql/server_errors.cc
     databases/mysql/phase_two.cc databases/mysql/rows.cc databases/mysql/server.cc databases/mysql/session.cc
     databases/mysql/xa_branch.cc databases/postgres/branch_table.cc databases/postgres/check.cc databases/postgres/rows.cc
     databases/postgres/server.cc databases/postgres/session.cc databases/postgres/xa_branch.cc databases/sql/branch_table.cc databases/sql/dialect.cc

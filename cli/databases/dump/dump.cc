@@ -188,7 +188,6 @@ client_options dump_client_options(const Context& context) {
   for (const Endpoint& address : context.client().client_addresses(dump_error_prefix)) {
     options.endpoints.push_back(to_string(address));
   }
-  options.log = [](log_level, std::string_view) {};  // the final error has the cause
   return options;
 }
 

@@ -31,6 +31,12 @@ std::vector<std::string> parse_endpoints_variable(std::string_view value) {
   return endpoints;
 }
 
+void reject_if_nested(std::string_view name) {
+  if (!sdk::WorkScope::is_active()) return;
+  sdk::WorkScope::reject(sdk::commits_alone("begin '" + std::string(name) + "'",
+                                            "pass the enclosing tx or database handle to that code"));
+}
+
 }  // namespace
 
 const std::string& tx::xid() const { return transaction_->expose_xid(); }
@@ -65,6 +71,8 @@ vow::call tx::seata_call(std::string_view target) {
   auto [index, request] = transaction_->next_seata_call(target);
   return {transaction_, index, std::move(request)};
 }
+
+void tx::roll_back_for_result() { transaction_->roll_back_for_result(); }
 
 void call::complete(const vow::headers& response_headers) {
   transaction_->complete_call(index_, response_headers);
@@ -129,6 +137,8 @@ vow::outcome client::wait_for_outcome(const std::string& xid, std::chrono::milli
 // The thread that drops the last handle must not block on databases, so a background task destroys the
 // transaction.
 tx client::begin(std::string_view name, const run_options& options) {
+  reject_if_nested(name);
+
   const auto destroy_in_background = [core = core_](sdk::Transaction* dropped) {
     std::shared_ptr<sdk::Transaction> last(dropped);
     if (core->is_owner_process()) core->tasks().post([last = std::move(last)] {});
@@ -193,7 +203,11 @@ sdk::DedupCache::Response run_handler(const std::shared_ptr<sdk::Transaction>& p
   try {
     tx txn(participant);
     const auto scope = participant->trace().activate();
-    std::string output = body(txn);
+    std::string output;
+    {
+      const sdk::WorkScope work = participant->enter_work();
+      output = body(txn);
+    }
     return {sdk::encode(participant->vote()), std::move(output)};
   } catch (const already_prepared& cause) {
     participant->rollback();
@@ -233,6 +247,11 @@ std::optional<vow::lock> client::try_lock(std::string_view name, const lock_opti
 }
 
 void client::commit(tx& txn) {
+  if (!txn.impl().is_explicit()) {
+    throw sdk::bad_options("client::commit() is only for a transaction from client::begin()",
+                           "remove the call; the transaction commits after the function has returned");
+  }
+
   as_initiator([&] {
     try {
       txn.impl().commit();
@@ -252,6 +271,7 @@ void client::rollback(tx& txn) {
 void client::run_async(std::string name, blocking_function<tx&> body,
                        const blocking_function<std::exception_ptr>& callback, run_options options) {
   core_->throw_if_forked();
+  reject_if_nested(name);
   options.traceparent = sdk::choose_parent(core_->tracer(), options.traceparent);
 
   auto task = [this, name, body = std::move(body), callback, options = std::move(options)] {
@@ -317,7 +337,13 @@ reply client::serve_erased(std::string_view name, const headers& request,
 
 void client::run_erased(std::string_view name, const run_options& options,
                         const std::function<void(tx&)>& body) {
-  as_initiator([&] { sdk::run_until_committed(*core_, name, options, body); });
+  reject_if_nested(name);
+
+  try {
+    as_initiator([&] { sdk::run_until_committed(*core_, name, options, body); });
+  } catch (const sdk::RollbackRequested&) {
+    // The body's result tells the caller.
+  }
 }
 
 }  // namespace vow

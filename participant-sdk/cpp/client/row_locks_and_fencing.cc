@@ -28,6 +28,10 @@ bool record::rows::access_row(const row_request& request) { throw sdk::no_rows(r
 
 row_scope::row_scope(tx& txn) : transaction_(&txn.impl()) {}
 
+row_scope::row_scope(const branch_info& info) : step_(&info) {
+  if (info.step != nullptr && info.lifetime.expired()) throw sdk::callback_finished(info.xid, info.action);
+}
+
 bool resource::access_row(row_scope scope, const row_request& request) {
   if (scope.transaction_ != nullptr) return scope.transaction_->access_row(*this, request);
 

@@ -12,6 +12,7 @@
 #include "participant-sdk/cpp/saga/start_request.h"
 #include "participant-sdk/cpp/support/errors.h"
 #include "participant-sdk/cpp/support/trace_span.h"
+#include "participant-sdk/cpp/support/work_scope.h"
 
 #include "vow/client.h"
 
@@ -241,6 +242,10 @@ saga_registration client::define_saga(const std::string& name, saga_function fun
 
 saga_status client::start_saga(const std::string& saga, const std::string& input,
                                const saga_options& options) {
+  if (sdk::WorkScope::is_active()) {
+    sdk::WorkScope::reject(sdk::commits_alone("call client::start_saga()", "use tx::start_saga()"));
+  }
+
   auto request = sdk::make_start_request<wire::StartSagaRequest>(saga, input, options);
   request.traceparent = sdk::choose_parent(core_->tracer());
   request.__isset.traceparent = !request.traceparent.empty();

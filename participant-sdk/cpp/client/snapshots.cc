@@ -10,6 +10,7 @@
 #include "participant-sdk/cpp/core/client_core.h"
 #include "participant-sdk/cpp/databases/sql/session.h"
 #include "participant-sdk/cpp/support/errors.h"
+#include "participant-sdk/cpp/support/work_scope.h"
 
 #include "vow/client.h"
 #include "vow/snapshot.h"
@@ -274,6 +275,10 @@ void* snapshot::handle(const reader& source) const {
 void client::snapshot_erased(const reader_list& readers, const snapshot_options& options,
                              const std::function<void(vow::snapshot&)>& body) {
   core_->throw_if_forked();
+  if (sdk::WorkScope::is_active()) {
+    sdk::WorkScope::reject(sdk::snapshot_rejected("the caller is in a transaction or a step",
+                                                  "take the snapshot before the transaction or after it"));
+  }
   if (core_->clusters().has_several()) {
     throw sdk::snapshot_rejected("the client has several clusters, and a hold pauses only one",
                                  "use a client of the one cluster that writes these databases");

@@ -35,6 +35,9 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 0> used_after_fork{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> bad_options{
     "VOW-5004", "{}",
     "{}", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 2> commits_alone{
+    "VOW-5004", "cannot {} inside a transaction: it would take effect even after a rollback, and again in each retry",
+    "{}; if the work must be independent, declare a vow::without_transaction before it", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 0> registered_saga{
     "VOW-5004", "a registered transaction cannot start a saga or perform a saga step",
     "start the saga after the commit, or use a transaction without the option `registered`", {}};
@@ -62,6 +65,9 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> transaction_finished{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> thread_still_running{
     "VOW-5005", "cannot commit '{}': another thread is still using {}",
     "wait for all threads that use the tx before the function returns or commits", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> callback_finished{
+    "VOW-5005", "cannot use the branch_info of '{}': its callback has returned",
+    "do all work before the callback returns, and do not keep its arguments", {}};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> deadline_passed{
     "VOW-5006", "the branch on {} cannot {}: the transaction's deadline has passed",
     "raise run_options::timeout, or shorten the transaction", sdk::may_retry};

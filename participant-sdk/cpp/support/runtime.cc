@@ -1,6 +1,7 @@
 #include "participant-sdk/cpp/support/runtime.h"
 
 #include <algorithm>
+#include <cstdio>
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -11,6 +12,13 @@
 
 namespace vow::sdk {
 namespace {
+
+// Writes each line with one call, so that those of several threads do not interleave.
+void log_to_standard_error(log_level level, std::string_view message) {
+  if (level < log_level::warning) return;
+  const std::string line = fmt::format("vow: {}: {}\n", name(level), message);
+  (void)std::fputs(line.c_str(), stderr);
+}
 
 client_options validate_options(client_options options) {
   if (options.workers == 0 || options.workers > 1'000) {
@@ -35,6 +43,7 @@ client_options validate_options(client_options options) {
   constexpr std::chrono::milliseconds forever = std::chrono::years(30);
   options.coordinator_timeout = std::min(options.coordinator_timeout, forever);
 
+  if (!options.log) options.log = log_to_standard_error;
   if (options.process.empty()) {
     char host[256] = {};
     ::gethostname(host, sizeof(host) - 1);

@@ -43,9 +43,7 @@ class Runtime {
   // Returns null if tracing is disabled.
   [[nodiscard]] vow::tracer* tracer() const { return options_.tracer.get(); }
   [[nodiscard]] const Clock& clock() const { return clock_; }
-  void log(log_level level, const std::string& message) const {
-    if (options_.log) options_.log(level, message);
-  }
+  void log(log_level level, const std::string& message) const { options_.log(level, message); }
   // Logs a warning unless the same one was logged before.
   void warn_once(const std::string& message);
   // Returns false in the child of a fork().

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "participant-sdk/cpp/support/errors.h"
+#include "participant-sdk/cpp/support/work_scope.h"
 
 namespace vow::sdk {
 namespace {
@@ -57,7 +58,18 @@ class ActionBranch final : public branch {
 
 void CallbackContext::run(const ActionDefinition::Function& callback, void* handle, branch_info info,
                           std::string& payload) const {
+  const auto running = std::make_shared<bool>();
   info.step = this;
+  info.lifetime = running;
+
+  // A callback without a local transaction is idempotent, and may therefore run transactions of its own.
+  std::optional<WorkScope> scope;
+  if (rows != nullptr) {
+    scope.emplace([this](const std::exception_ptr& cause) {
+      if (!failure) failure = cause;
+    });
+  }
+
   callback(handle, info, payload);
   if (failure) std::rethrow_exception(failure);
 }

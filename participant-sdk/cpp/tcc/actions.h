@@ -96,7 +96,7 @@ struct CallbackContext {
   record::rows* rows = nullptr;  // null if the callback has no local transaction
   CallbackPhase phase = CallbackPhase::other;
   Transaction* txn = nullptr;            // set only in a try; the others may run in another process
-  mutable std::exception_ptr failure{};  // the first error of publish() or once()
+  mutable std::exception_ptr failure{};  // the first error that must fail the callback, even if it is caught
 
   // Runs the callback in this context. Throws `failure` if the callback has caught it and returned.
   void run(const ActionDefinition::Function& callback, void* handle, branch_info info,

@@ -47,7 +47,10 @@ bool run_attempt(ClientCore& core, std::string_view name, const run_options& opt
     tx txn(current);
     try {
       const auto scope = current->trace().activate();
-      body(txn);
+      {
+        const WorkScope work = current->enter_work();
+        body(txn);
+      }
       if (!current->needed_coordinator()) current->commit();
     } catch (...) {
       if (!current->needed_coordinator()) throw;

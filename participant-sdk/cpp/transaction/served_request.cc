@@ -1,4 +1,4 @@
-// The parts of a transaction that only a called service uses: shared branches, and the response to a failure.
+// A called service's shared branches, and the response to a failure of the application's work.
 // docs/internals/participant-protocol.md specifies both.
 #include <algorithm>
 #include <utility>
@@ -114,6 +114,14 @@ std::exception_ptr Transaction::fail_request(std::exception_ptr thrown) {
     if (makes_caller_retry(recorded)) thrown = recorded;
   }
   return rollback_after(thrown);
+}
+
+// The initiator's counterpart of an expected error: a result such as "sold out" must not hide a deadlock.
+void Transaction::roll_back_for_result() {
+  close();
+  const std::exception_ptr recorded = recorded_error();
+  if (makes_caller_retry(recorded)) std::rethrow_exception(recorded);
+  throw RollbackRequested();
 }
 
 void Transaction::fail_with_status(service::http_error& response) {

@@ -279,6 +279,10 @@ void Transaction::set_rollback_only(std::exception_ptr cause) {
   if (!failure_) failure_ = std::move(cause);
 }
 
+WorkScope Transaction::enter_work() {
+  return WorkScope([this](const std::exception_ptr& cause) { set_rollback_only(cause); });
+}
+
 std::exception_ptr Transaction::rollback_cause() const {
   const std::lock_guard lock(mutex_);
   return failure_;
@@ -656,7 +660,11 @@ std::optional<std::function<void()>> Transaction::take_callback_or_close() {
 // Runs the before_prepare callbacks and checks that the transaction may commit.
 void Transaction::begin_commit() {
   core_.throw_if_forked();
-  while (const auto callback = take_callback_or_close()) (*callback)();
+  while (const auto callback = take_callback_or_close()) {
+    const WorkScope work = enter_work();
+    (*callback)();
+  }
+
   if (const auto cause = rollback_cause()) std::rethrow_exception(cause);
   if (try_failure_) std::rethrow_exception(try_failure_);
 

@@ -35,6 +35,7 @@
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/core/client_core.h"
 #include "participant-sdk/cpp/support/trace_span.h"
+#include "participant-sdk/cpp/support/work_scope.h"
 #include "participant-sdk/cpp/transaction/completion_callbacks.h"
 
 #include "vow/resource.h"
@@ -74,6 +75,13 @@ struct RetryState {
 struct NeedsCoordinator : std::exception {
   [[nodiscard]] const char* what() const noexcept override {
     return "this transaction needs a coordinator, but none is reachable";
+  }
+};
+
+// Leaves a body whose result has requested a rollback. The application never sees it.
+struct RollbackRequested : std::exception {
+  [[nodiscard]] const char* what() const noexcept override {
+    return "the function's result requested a rollback";
   }
 };
 
@@ -129,6 +137,12 @@ class Transaction {
   void note_action_row(const std::string& resource, const row_request& request);
   // Marks the transaction as rollback-only. The commit throws the first cause.
   void set_rollback_only(std::exception_ptr cause);
+  // Marks the calling thread as running the application's work in this transaction.
+  [[nodiscard]] WorkScope enter_work();
+  // Throws RollbackRequested, or else the retryable error that the body has caught and turned into its result.
+  [[noreturn]] void roll_back_for_result();
+  // Returns whether the transaction is from client::begin(), so that the application commits it.
+  [[nodiscard]] bool is_explicit() const { return is_initiator() && !retry_state_; }
   // Starts the transaction's span, if the client has a tracer. The commit, the vote or the rollback finishes
   // it.
   void start_span(std::string_view span_name, std::string_view parent);

@@ -443,12 +443,12 @@ std::unique_ptr<Bank> open_bank(vow::client& client) {
   }
   if (url.getScheme() == "postgresql") {
     auto options = database_options<vow::postgres::options>();
-    if (!control.empty()) options.phase_two_connect = vow::postgres::adapt(connect_to_postgres(control));
+    if (!control.empty()) options.phase_two_connect = connect_to_postgres(control);
     return std::make_unique<Bank>(client, std::make_unique<vow::postgres::resource>(
                                               client, name, connect_to_postgres(address), options));
   }
   auto options = database_options<vow::mysql::options>();
-  if (!control.empty()) options.phase_two_connect = vow::mysql::adapt(connect_to_mysql(Poco::URI(control)));
+  if (!control.empty()) options.phase_two_connect = connect_to_mysql(Poco::URI(control));
   return std::make_unique<Bank>(
       client, std::make_unique<vow::mysql::resource>(client, name, connect_to_mysql(url), options));
 }

@@ -1,6 +1,7 @@
 // Tests vow/asio.h and the thread pools behind it, with PostgreSQL.
 #include "vow/asio.h"
 
+#include <algorithm>
 #include <future>
 
 #include <asio/bind_cancellation_slot.hpp>
@@ -76,6 +77,19 @@ class AsioTest : public ClusterFixture {
         .max_connections = 8, .pool_timeout = 60s, .lock_timeout = 60s, .allow_non_durable = true};
     orders_.emplace(*client_, "orders", create_counter(orders_dsn_), patient);
     payments_.emplace(*client_, "payments", create_counter(payments_dsn_), patient);
+
+    // Each new resource replaces the session, and a cancelled transaction does not wait for the next one.
+    ASSERT_TRUE(eventually([&] { return is_served("payments"); }));
+    connect(*client_);
+  }
+
+  bool is_served(const std::string& name) {
+    bool is_found = false;
+    cluster_.on_loop([&](services::Coordinator& leader) {
+      is_found = std::ranges::any_of(leader.status().list_resources(),
+                                     [&](const auto& known) { return known.resource == name; });
+    });
+    return is_found;
   }
 
   static int increment(postgres::resource& database, tx& txn) {
@@ -207,6 +221,13 @@ TEST_F(AsioTest, BeginsAndJoinsARegisteredTransaction) {
 
   asio::async_run(*client_, "order", {.registered = true}, order, net::use_future).get();
   EXPECT_TRUE(eventually([&] { return query(payments_dsn_) == 1; }));
+}
+
+TEST_F(AsioTest, ResultCanRequestARollback) {
+  start();
+  const auto body = [&](tx& txn) { return rollback_with(increment(*orders_, txn)); };
+  EXPECT_EQ(asio::async_run(*client_, "order", body, net::use_future).get(), 1);
+  EXPECT_EQ(query(orders_dsn_), 0);
 }
 
 TEST_F(AsioTest, CancellationWaitsForTheBodyAndReportsItsCommit) {

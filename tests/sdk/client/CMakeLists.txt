@@ -4,7 +4,7 @@ vow_test(sdk_names IN sdk
   LABELS asan)
 
 vow_test(sdk_client IN sdk
-  SOURCES ../transaction/completion_callbacks_test.cc ../transaction/begin_test.cc ../transaction/enlistment_test.cc client_test.cc ../deadlock/deadlock_reporter_test.cc ../branch/recent_branches_test.cc ../branch/newer_coordinator_test.cc ../support/parallel_test.cc ../propagation/serve_test.cc ../branch/shared_branches_test.cc
+  SOURCES ../transaction/completion_callbacks_test.cc ../transaction/begin_test.cc ../transaction/enlistment_test.cc ../transaction/result_test.cc client_test.cc ../deadlock/deadlock_reporter_test.cc ../branch/recent_branches_test.cc ../branch/newer_coordinator_test.cc ../support/parallel_test.cc ../propagation/serve_test.cc ../branch/shared_branches_test.cc
   DEPENDS sdk in_process_cluster
   LABELS asan tsan
   SHARDS 3)

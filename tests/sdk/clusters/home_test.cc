@@ -168,6 +168,7 @@ TEST_F(HomeTest, ALockWithinANestedRunMovesItsOwnTransaction) {
   ASSERT_TRUE(places_on(app, {0, 1, 2}));
   std::vector<std::size_t> attempts;
   app.run("outer", {.routing_key = key_for(app, 1)}, [&](tx& outer) {
+    const without_transaction independent;
     app.run("inner", [&](tx&) {
       attempts.push_back(cluster_of(outer.xid()));
       if (attempts.size() < 10) outer.lock("flight");
@@ -228,6 +229,7 @@ TEST_F(HomeTest, LockInASagaStepOnTheHomeWaitsForItsOutage) {
   seats.saga_transaction("book", [&](tx& txn, const branch_info&, std::string&) {
     if (++attempts == 1) {
       clusters_[home].stop(0);
+      const without_transaction independent;
       EXPECT_TRUE(places_on(app, {1, 2}));
       throw transient(txn.xid(), "book", "the next attempt begins without a coordinator");
     }

@@ -39,6 +39,7 @@ class CoordinatorTimeout : public ::testing::Test {
   // Stops the coordinator, and returns once the client has noticed.
   void lose_session() {
     cluster_.stop();
+    const without_transaction independent;
     ASSERT_TRUE(
         eventually([&] { return code_of([&] { return app_.begin("see", {.timeout = 1ms}); }) != ""; }));
   }

@@ -34,6 +34,7 @@ void with_trial_session(Server& owner, const std::function<void(Session& conn)>&
 
 std::unique_ptr<database> open(sql::connect_function connect, options opts) {
   auto created = std::make_unique<Server>(std::move(connect), std::move(opts));
+  created->connections().require_new_connections();
   with_trial_session(*created, [&](Session& conn) {
     throw_if_unusable(check(conn, created->config()), created->config(), conn.initial_database());
   });

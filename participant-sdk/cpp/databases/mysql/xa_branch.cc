@@ -24,6 +24,8 @@ void* XaBranch::handle() {
 
 bool XaBranch::access_row(const row_request& request) {
   require_state(State::active, "cannot lock rows");
+  watch_.note_last_error(session());
+
   const std::string& column = owner_.config().version_column;
   if (request.operation == row_request::kind::expect) return pin_version(session(), column, request);
   return execute_row_request(session(), column, request);
@@ -33,8 +35,15 @@ void XaBranch::begin_call() { run_savepoint_sql("SAVEPOINT vow_call"); }
 
 // The release fails if the application has swallowed a deadlock, or has left the branch.
 void XaBranch::end_call(bool keep) {
+  require_state(State::active, "cannot run statements");
+  require_no_lock_timeout();
   if (!keep) run_savepoint_sql("ROLLBACK TO SAVEPOINT vow_call");
   run_savepoint_sql("RELEASE SAVEPOINT vow_call");
+}
+
+void XaBranch::require_no_lock_timeout() {
+  watch_.note_last_error(session());
+  if (const auto timeout = watch_.timeout()) throw abort_with(*timeout, "a statement");
 }
 
 void XaBranch::run_savepoint_sql(const std::string& sql) {
@@ -50,11 +59,13 @@ void XaBranch::run_savepoint_sql(const std::string& sql) {
 bool XaBranch::is_transient(const std::exception& cause) const {
   if (const auto* known = dynamic_cast<const error*>(&cause)) return known->retryable();
   if (const auto* info = dynamic_cast<const sql::failure*>(&cause)) return is_retryable(info->info());
-  return state_ == State::active && is_retryable(session().describe_error(cause));
+  if (state_ != State::active) return false;
+  return watch_.timeout() || is_retryable(session().describe_error(cause));
 }
 
 prepare_result XaBranch::prepare() {
   require_state(State::active, "cannot prepare");
+  require_no_lock_timeout();
   if (mode_ == access_mode::read_only) {
     finish_read_only();
     return prepare_result::read_only;
@@ -103,6 +114,7 @@ void XaBranch::finish_read_only() {
 
 void XaBranch::commit_one_phase(const preparation& record_id) {
   require_state(State::active, "cannot commit");
+  require_no_lock_timeout();
   if (mode_ == access_mode::read_only) {
     finish_read_only();
     return;

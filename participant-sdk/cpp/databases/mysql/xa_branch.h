@@ -22,6 +22,7 @@
 #include <optional>
 #include <string>
 
+#include "participant-sdk/cpp/databases/mysql/lock_timeout_watch.h"
 #include "participant-sdk/cpp/databases/mysql/server.h"
 
 #include "vow/branch.h"
@@ -53,6 +54,8 @@ class XaBranch final : public branch {
 
   [[nodiscard]] Session& session() const { return **lease_; }
   void require_state(State expected, const char* operation) const;
+  // Rolls back and throws if a statement of the application has timed out.
+  void require_no_lock_timeout();
   void run_savepoint_sql(const std::string& sql);
   void send_prepare();
   void finish_read_only();
@@ -71,6 +74,7 @@ class XaBranch final : public branch {
   const std::string name_;
   const access_mode mode_;
   void* const handle_;
+  const LockTimeoutWatch watch_{handle_};
   State state_ = State::active;
 };
 

@@ -39,6 +39,9 @@ inline constexpr sdk::ErrorTemplate<vow::error, 1> prepare_failed{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 0> ended_by_application{
     "VOW-5217", "branch {branch} has no open transaction: the application ran COMMIT, ROLLBACK, PREPARE TRANSACTION or RESET ALL",
     "remove those statements; review any changes that the application committed, because they are not rolled back", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> rejected_by_driver{
+    "VOW-5217", "branch {branch} is rolled back, because libpqxx rejects further statements in it: {}",
+    "do not call abort(), and close each stream, pipeline and subtransaction; to roll back, throw or return vow::rollback_with()", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 1> prepare_in_doubt{
     "VOW-5219", "the connection to PostgreSQL was lost, or the statement cancelled, while {name} was being prepared, and the branch is still in doubt: {}",
     "the branch has not voted, so its transaction rolls back; recovery rolls back the branch if it was prepared, and its locks may be held until then", sdk::may_retry};

@@ -44,6 +44,8 @@ Server::Server(sql::connect_function connect, options opts)
     : options_(std::move(opts)), connections_(std::move(connect), options_) {}
 
 void Server::set_up() {
+  connections_.require_new_connections();
+
   // The error lists the problems of prepared transactions too, so that one restart of the server can fix them all.
   const std::vector<finding> found = check(connections_.connect(), options_);
   for (const finding& item : found) {

@@ -152,6 +152,7 @@ void XaBranch::resolve_one_phase(const preparation& record_id, const std::string
 void XaBranch::throw_rolled_back(const sql::error_info& cause) const {
   if (is_outcome_unknown(cause)) throw failures::connection_lost(id_, cause.message);
   if (is_nonce_missing(cause)) throw failures::ended_by_application(id_);
+  if (cause.sqlstate == "HY010") throw failures::rejected_by_driver(id_, cause.message);
   if (cause.sqlstate == "23505" && cause.message.find("vow_xa") != std::string::npos)
     throw sdk::duplicate_branch(id_);
 

@@ -111,6 +111,18 @@ class Connections {
     }
   }
 
+  // Throws if a connect function always returns the same connection. Must precede all other use, which would close it.
+  void require_new_connections() {
+    try {
+      if (options_.keep_connections) require_two_connections(watchdog_, connect_);
+      if (options_.phase_two_connect) require_two_connections(watchdog_, options_.phase_two_connect);
+    } catch (const error&) {
+      throw;
+    } catch (const std::exception& cause) {
+      throw Session::connect_error(trimmed(cause.what()));
+    }
+  }
+
   // Throws if options::phase_two_connect leads to another database, where recovery would find no branches.
   void require_one_database() {
     if (!options_.phase_two_connect) return;

@@ -1,13 +1,24 @@
 #include "participant-sdk/cpp/databases/sql/session.h"
 
+#include <mutex>
 #include <utility>
+#include <vector>
 
 #include "common/base/scope_exit.h"
+#include "participant-sdk/cpp/support/errors.h"
 
 namespace vow::sql {
 namespace {
 
 constexpr std::chrono::minutes max_session_age{30};
+
+// Keeps the wrapper until the process exits, because its destructor would close the application's connection.
+void keep_forever(std::unique_ptr<connection> conn) {
+  static std::mutex mutex;
+  static auto& kept = *new std::vector<std::unique_ptr<connection>>;
+  const std::lock_guard lock(mutex);
+  kept.push_back(std::move(conn));
+}
 
 }  // namespace
 
@@ -92,6 +103,22 @@ void Session::release_to_pool() noexcept {
   } catch (const std::exception&) {
     // The connection is closed instead.
   }
+}
+
+void require_two_connections(Watchdog& watchdog, const connect_function& connect) {
+  std::unique_ptr<connection> first = watchdog.connect(connect);
+  std::unique_ptr<connection> second = watchdog.connect(connect);
+  if (first == nullptr || second == nullptr) return;  // The session's constructor reports that.
+
+  if (first->socket() >= 0 && first->socket() == second->socket()) {
+    keep_forever(std::move(first));
+    keep_forever(std::move(second));
+    throw sdk::bad_options("the connect function has returned the same connection twice",
+                           "open a new connection on each call, because Vow uses several concurrently");
+  }
+
+  first->release_to_pool();
+  second->release_to_pool();
 }
 
 std::string trimmed(std::string message) {

@@ -73,6 +73,9 @@ class Session {
   bool has_deadline_ = false;
 };
 
+// Calls `connect` twice. Throws misuse if both calls return the same connection.
+void require_two_connections(Watchdog& watchdog, const connect_function& connect);
+
 // Removes trailing spaces and newlines from an error message.
 [[nodiscard]] std::string trimmed(std::string message);
 

@@ -11,7 +11,7 @@ constexpr std::chrono::seconds forget_after{30};
 constexpr std::uint64_t min_reported_failures = 3;
 
 bool is_application_error(const error_info& cause) {
-  for (const char* kind : {"0A", "22", "23", "25", "40", "P0", "XA"})
+  for (const char* kind : {"0A", "22", "23", "25", "40", "HY010", "P0", "XA"})
     if (cause.sqlstate.starts_with(kind)) return true;
   return false;
 }

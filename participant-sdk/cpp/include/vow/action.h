@@ -56,6 +56,9 @@ struct branch_info {
   /// Internal. Valid until the callback returns.
   /// @private
   const sdk::CallbackContext* step = nullptr;
+  /// Internal. Expires when the callback returns.
+  /// @private
+  std::weak_ptr<const void> lifetime{};
 };
 
 /// The exception that a saga step throws for a business failure, such as "sold out". It aborts the saga. Any

@@ -122,13 +122,10 @@ struct run_signature<void> {
   using type = void(std::exception_ptr);
 };
 
-template <class Body>
-using result_of = std::remove_cvref_t<std::invoke_result_t<Body&, tx&>>;
-
 struct initiate_run {
   template <class Handler, class Body>
   void operator()(Handler handler, client* owner, std::string name, run_options options, Body body) const {
-    using Result = result_of<Body>;
+    using Result = body_value<Body>;
     auto state =
         std::make_unique<operation<Handler, Body>>(std::move(handler), std::move(body), options.stop);
     auto* const pending = state.get();
@@ -139,7 +136,7 @@ struct initiate_run {
       owner->run_async(std::move(name), std::ref(pending->body()), done, std::move(options));
     } else {
       const auto result = std::make_shared<std::optional<Result>>();
-      const auto work = [pending, result](tx& txn) { result->emplace(pending->body()(txn)); };
+      const auto work = [pending, result](tx& txn) { vow::run_body(pending->body(), txn, *result); };
       const auto done = [pending, result](const std::exception_ptr& failure) {
         pending->complete(failure, failure ? Result() : std::move(**result));
       };
@@ -174,15 +171,15 @@ struct initiate_serve {
 /// Executes client::run() on a thread of client_options::run_pool. The completion signature is
 /// `void(std::exception_ptr, T)` if `body` returns T, and `void(std::exception_ptr)` if it returns nothing.
 /// With `use_awaitable`, the operation therefore returns and throws like client::run().
-template <blocking<tx&> Body, class Token>
+template <transaction_body<tx&> Body, class Token>
 auto async_run(client& owner, std::string name, run_options options, Body body, Token&& token) {
   // NOLINTNEXTLINE(readability-redundant-typename): Clang before version 16 needs it
-  using signature = typename detail::run_signature<detail::result_of<Body>>::type;
+  using signature = typename detail::run_signature<body_value<Body>>::type;
   return detail::net::async_initiate<Token, signature>(detail::initiate_run(), token, &owner, std::move(name),
                                                        std::move(options), std::move(body));
 }
 /// Same as async_run() with default options.
-template <blocking<tx&> Body, class Token>
+template <transaction_body<tx&> Body, class Token>
 auto async_run(client& owner, std::string name, Body body, Token&& token) {
   return asio::async_run(owner, std::move(name), run_options{}, std::move(body), std::forward<Token>(token));
 }

@@ -112,6 +112,7 @@ struct VOW_EXPORT client_options {
   std::string key_file{};
   /// A token from `vow token create`, in place of a client certificate.
   std::string token{};
+  /// Receives all log messages. By default, warnings and errors go to standard error.
   log_handler log{};
   /// Receives the spans of transactions, lock waits and saga steps. Null disables tracing.
   std::shared_ptr<vow::tracer> tracer{};
@@ -167,7 +168,7 @@ struct run_options {
 
 /// The result of try_run(): a value or an error.
 template <class T>
-class result {
+class [[nodiscard]] result {
  public:
   using value_type = std::conditional_t<std::is_void_v<T>, std::monostate, T>;
   /// Constructs a successful result.
@@ -204,30 +205,34 @@ class VOW_EXPORT client {
   /// Runs `body(tx&)` in a transaction, commits it, and returns the result of `body`. If `body` throws, rolls
   /// back and rethrows. After a definite rollback with a transient cause, runs `body` again in a new
   /// transaction (see retry). If the last attempt fails in that way, throws a retryable vow::rolled_back
-  /// instead of the driver's exception. `body` cannot be a coroutine (see blocking.h).
-  template <blocking<tx&> Body>
-  auto run(std::string_view name, const run_options& options, Body&& body)
-      -> std::invoke_result_t<Body&, tx&> {
-    using value = std::invoke_result_t<Body&, tx&>;
-    if constexpr (std::is_void_v<value>) {
+  /// instead of the driver's exception.
+  ///
+  /// The result of `body` can request a rollback too (see decision.h). `body` must not move from the variables
+  /// that it captures, because a retry would find them empty. It cannot be `mutable` or a coroutine, or return a
+  /// future (see blocking.h).
+  ///
+  /// Inside another body, or a callback with a local transaction, throws misuse and prevents that work from
+  /// committing. So do begin(), run_async(), start_saga() and snapshot(). See without_transaction.
+  template <transaction_body<tx&> Body>
+  auto run(std::string_view name, const run_options& options, Body&& body) -> body_value<Body> {
+    if constexpr (std::is_void_v<body_value<Body>>) {
       run_erased(name, options, [&](tx& txn) { body(txn); });
     } else {
-      std::optional<value> returned;
-      run_erased(name, options, [&](tx& txn) { returned.emplace(body(txn)); });
+      std::optional<body_value<Body>> returned;
+      run_erased(name, options, [&](tx& txn) { vow::run_body(body, txn, returned); });
       return *std::move(returned);
     }
   }
   /// Same as run() with default options.
-  template <blocking<tx&> Body>
-  auto run(std::string_view name, Body&& body) {
+  template <transaction_body<tx&> Body>
+  auto run(std::string_view name, Body&& body) -> body_value<Body> {
     return run(name, run_options{}, std::forward<Body>(body));
   }
   /// Same as run(), but returns a vow::error instead of throwing it. Other exceptions from `body` propagate.
-  template <blocking<tx&> Body>
-  auto try_run(std::string_view name, const run_options& options, Body&& body)
-      -> result<std::invoke_result_t<Body&, tx&>> {
+  template <transaction_body<tx&> Body>
+  auto try_run(std::string_view name, const run_options& options, Body&& body) -> result<body_value<Body>> {
     try {
-      if constexpr (std::is_void_v<std::invoke_result_t<Body&, tx&>>) {
+      if constexpr (std::is_void_v<body_value<Body>>) {
         run(name, options, std::forward<Body>(body));
         return std::monostate{};
       } else {
@@ -244,7 +249,7 @@ class VOW_EXPORT client {
   /// Never call this on an event loop: it blocks, as does all work in the transaction. Use run_async().
   [[nodiscard]] tx begin(std::string_view name, const run_options& options = run_options{});
   /// Commits a transaction from begin(). Throws the same errors as run(). The transaction cannot be used
-  /// afterwards, regardless of the outcome.
+  /// afterwards, regardless of the outcome. Throws misuse for the transaction of a body or a handler.
   void commit(tx& txn);
   /// Rolls back a transaction from begin(); see commit(). Throws outcome_unknown if the transaction is
   /// registered, and another client has committed it.
@@ -256,6 +261,11 @@ class VOW_EXPORT client {
   /// been called. See docs/develop/cpp/event-loops.md, and asio.h for coroutines.
   void run_async(std::string name, blocking_function<tx&> body,
                  const blocking_function<std::exception_ptr>& callback, run_options options = run_options{});
+  /// Rejects a `mutable` body, as run() does.
+  template <blocking<tx&> Body>
+    requires(!repeatable<Body, tx&>)
+  void run_async(std::string, Body, const blocking_function<std::exception_ptr>&,
+                 run_options = run_options{}) = delete;  // Remove `mutable` from the body.
 
   /// Defines a saga as code (see saga.h), whose `function` this process then runs on client threads. `name`
   /// consists of 1 to 64 letters, digits, '-' and '_'. The function's return completes the saga. Its
@@ -297,8 +307,8 @@ class VOW_EXPORT client {
   /// Throws unavailable if no snapshot can be opened within the timeout (VOW-5087) or the cluster is unreachable
   /// (VOW-5001), and misuse (VOW-5088) if it could never be consistent, for example on a standby. Throws error
   /// (VOW-5089) if a database's transaction has ended before `body` returns; discard all that `body` has read in
-  /// that case. An exception from `body` propagates. Do not call this in a transaction, whose own writes the
-  /// snapshot would not show.
+  /// that case. An exception from `body` propagates. Throws misuse (VOW-5088) in a transaction, whose own writes
+  /// the snapshot would not show.
   template <blocking<vow::snapshot&> Body>
   auto snapshot(const reader_list& readers, const snapshot_options& options, Body&& body)
       -> std::invoke_result_t<Body&, vow::snapshot&> {

@@ -11,7 +11,9 @@
 /// });
 /// @endcode
 ///
-/// The C API works on the connection too; see throw_error() for prepared statements.
+/// A lock timeout in execute() or run() prevents the commit even if the application catches it, and the transaction
+/// is retried. The C API works on the connection too, but then check every result: the server rolls back only the
+/// failed statement. See throw_error() for prepared statements.
 ///
 /// The server rejects DDL, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and similar statements in a branch. Only
 /// InnoDB tables are transactional: writes to other tables are never rolled back. `vow doctor` reports such
@@ -123,15 +125,13 @@ class connection final : public sql::connection {
 
   /// Runs a statement on any connection. Throws sql::failure.
   [[nodiscard]] static sql::query_result execute(MYSQL* conn, const std::string& sql) {
-    if (::mysql_real_query(conn, sql.data(), static_cast<unsigned long>(sql.size())) != 0) {
-      throw sql::failure(last_error(conn));
-    }
+    if (::mysql_real_query(conn, sql.data(), static_cast<unsigned long>(sql.size())) != 0) fail(conn);
 
     const std::unique_ptr<MYSQL_RES, void (*)(MYSQL_RES*)> result(::mysql_store_result(conn),
                                                                   ::mysql_free_result);
     if (result == nullptr) {
       // A statement without result columns has no result set. For any other, a missing one is an error.
-      if (::mysql_field_count(conn) != 0) throw sql::failure(last_error(conn));
+      if (::mysql_field_count(conn) != 0) fail(conn);
       return {.rows = {},
               .affected_rows = ::mysql_affected_rows(conn),
               .last_insert_id = ::mysql_insert_id(conn)};
@@ -153,6 +153,12 @@ class connection final : public sql::connection {
   }
 
  private:
+  [[noreturn]] static void fail(MYSQL* conn) {
+    const sql::error_info cause = last_error(conn);
+    detail::report_error(conn, cause);
+    throw sql::failure(cause);
+  }
+
   handle owner_;
   MYSQL* const handle_;
   char reconnects_ = 0;  // the application's original setting
@@ -173,7 +179,7 @@ struct parameters {
   std::function<void(MYSQL*)> configure{};
 };
 
-/// Function that returns an open connection or throws. Must be thread-safe. The time zone, SQL mode,
+/// Function that returns a new, open connection on each call, or throws. Must be thread-safe. The time zone, SQL mode,
 /// character set and key checks that it sets apply to every branch.
 using connect_function = std::function<handle()>;
 
@@ -215,6 +221,13 @@ using connect_function = std::function<handle()>;
     return conn.is_open() ? std::make_unique<connection>(std::move(conn)) : nullptr;
   };
 }
+
+/// @private
+struct detail::driver {
+  static sql::connect_function adapt(connect_function connect) {
+    return connect ? mysql::adapt(std::move(connect)) : nullptr;
+  }
+};
 
 /// A MariaDB or MySQL database. Thread-safe, but the connections that enlist() returns are not. Do not close
 /// them.

@@ -35,7 +35,7 @@
 
 namespace vow::postgres {
 
-/// Function that opens a connection. Must be thread-safe. Session settings that it makes apply to every
+/// Function that opens a new connection on each call. Must be thread-safe. Session settings that it makes apply to every
 /// branch. It may borrow the connection from the application's pool (see options::keep_connections), in which
 /// case the deleter returns it. Vow closes a connection that is unfit for reuse, so the pool must validate
 /// connections.
@@ -173,6 +173,9 @@ class connection final : public sql::connection {
     return output;
   }
   [[nodiscard]] static std::string sqlstate_of(const std::exception& thrown) {
+    // libpqxx has sent nothing, for example after abort(). The state means "function sequence error".
+    if (dynamic_cast<const pqxx::usage_error*>(&thrown) != nullptr) return "HY010";
+
 #if PQXX_VERSION_MAJOR >= 8
     const auto* failure = dynamic_cast<const pqxx::failure*>(&thrown);
     return failure != nullptr ? std::string(failure->sqlstate()) : std::string();
@@ -206,6 +209,13 @@ class connection final : public sql::connection {
     return std::make_unique<connection>(std::move(conn));
   };
 }
+
+/// @private
+struct detail::driver {
+  static sql::connect_function adapt(connect_function connect) {
+    return connect ? postgres::adapt(std::move(connect)) : nullptr;
+  }
+};
 
 /// A PostgreSQL database. Thread-safe, but the object that enlist() returns is not.
 class resource final : public basic_resource<pqxx::dbtransaction&> {

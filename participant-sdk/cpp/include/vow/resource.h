@@ -43,8 +43,8 @@ class VOW_EXPORT row_scope {
  public:
   /// Constructs the scope of a transaction.
   row_scope(tx& txn);
-  /// Constructs the scope of an action's callback.
-  row_scope(const branch_info& info) : step_(&info) {}
+  /// Constructs the scope of an action's callback. Throws misuse if the callback has returned.
+  row_scope(const branch_info& info);
 
  private:
   friend class resource;
@@ -185,7 +185,8 @@ class basic_resource : public resource {
   using resource::resource;
 
   /// Enlists the database in `txn` and returns the branch's handle. Repeated calls return the same handle,
-  /// which is valid until the transaction's body returns. Only the first call's `mode` counts. After an
+  /// which is valid until the transaction's body returns. **Do not keep it**: the connection then belongs to other
+  /// transactions or is freed, and Vow cannot detect its use. Only the first call's `mode` counts. After an
   /// exception, the transaction cannot commit, even if the application catches it.
   [[nodiscard]] Handle enlist(tx& txn, access_mode mode = access_mode::read_write) {
     return cast_handle(branch_for(txn, mode).handle());

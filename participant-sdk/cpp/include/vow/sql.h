@@ -143,4 +143,20 @@ class VOW_EXPORT connection {
 /// destructor waits for it.
 using connect_function = std::function<std::unique_ptr<connection>()>;
 
+/// A connect_function that also accepts the connect function of an adapter's resource, such as a
+/// postgres::connect_function.
+template <class Driver>
+class any_connect_function : public connect_function {
+ public:
+  /// Constructs an empty function.
+  any_connect_function(std::nullptr_t = nullptr) {}
+  /// Wraps a function that returns a sql::connection.
+  template <std::invocable Function>
+    requires std::convertible_to<std::invoke_result_t<Function>, std::unique_ptr<connection>>
+  any_connect_function(Function connect) : connect_function(std::move(connect)) {}
+  /// Wraps a function that returns the driver's connection.
+  template <std::invocable Function>
+  any_connect_function(Function connect) : connect_function(Driver::adapt(std::move(connect))) {}
+};
+
 }  // namespace vow::sql

@@ -4,11 +4,14 @@
 
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "vow/blocking.h"
 #include "vow/call.h"
+#include "vow/decision.h"
 #include "vow/export.h"
 #include "vow/lock.h"
 #include "vow/saga.h"
@@ -17,10 +20,14 @@ namespace vow {
 
 namespace sdk {
 class Transaction;
-}
+class WorkScope;
+}  // namespace sdk
 
-/// A handle to a transaction; copies refer to the same transaction. Several threads may use it concurrently,
-/// also to enlist databases, perform actions and call services, under two conditions:
+/// A handle to a transaction; copies refer to the same transaction. A copy may outlive the body, and then throws
+/// misuse (VOW-5005) instead of working. A reference to the body's argument must not outlive it.
+///
+/// Several threads may use the handle concurrently, also to enlist databases, perform actions and call services,
+/// under two conditions:
 ///
 /// - **Only one thread at a time uses each database**, because enlist() gives all threads the same connection,
 ///   which is not thread-safe. Row operations, publish() and once() use that connection too.
@@ -81,9 +88,45 @@ class VOW_EXPORT tx {
 
   /// @private
   [[nodiscard]] sdk::Transaction& impl() const { return *transaction_; }
+  /// Leaves the body, whose result has requested a rollback.
+  /// @private
+  [[noreturn]] void roll_back_for_result();
 
  private:
   std::shared_ptr<sdk::Transaction> transaction_;
 };
+
+/// A scope in which this thread may begin work that is independent of the enclosing transaction. Such work takes
+/// effect even if that transaction rolls back, is repeated by each retry, and deadlocks on the transaction's rows.
+///
+/// @code
+/// const vow::without_transaction independent;
+/// client.run("audit", [&](vow::tx& audit) { record_attempt(audit); });
+/// @endcode
+class VOW_EXPORT without_transaction {
+ public:
+  /// Hides the enclosing transaction until the object is destroyed. Its `tx` remains usable.
+  [[nodiscard]] without_transaction();
+  ~without_transaction();
+  without_transaction(const without_transaction&) = delete;
+  without_transaction& operator=(const without_transaction&) = delete;
+
+ private:
+  const sdk::WorkScope* hidden_;
+};
+
+/// The value that client::run() returns for a body: its result, without the wrapper of a decision.
+template <class Body>
+// NOLINTNEXTLINE(readability-redundant-typename): Clang before version 16 needs it
+using body_value = typename detail::decided<detail::result_of<Body, tx&>>::type;
+
+/// Runs a body that has a result, and stores its value. If the result requests a rollback, leaves the transaction's
+/// function with an exception, which the client handles. Use it to pass such a body to client::run_async().
+template <class Body>
+void run_body(Body& body, tx& txn, std::optional<body_value<Body>>& value) {
+  auto result = detail::decide(body(txn));
+  value.emplace(std::move(result.value));
+  if (!result.commits) txn.roll_back_for_result();
+}
 
 }  // namespace vow

@@ -115,6 +115,7 @@ TEST_F(MixedTest, ALockWaitEndsAtTheDeadline) {
     client.run("hold", {.timeout = 60s}, [&](tx& holder) {
       lock_row(holder);
       const auto began_at = std::chrono::steady_clock::now();
+      const without_transaction independent;
       auto waiter = client.begin("wait", {.timeout = 1s});
       EXPECT_ANY_THROW(lock_row(waiter));
       EXPECT_LT(std::chrono::steady_clock::now() - began_at, 20s);

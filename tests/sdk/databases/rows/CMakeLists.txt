@@ -4,3 +4,9 @@ vow_test(sdk_rows IN databases
   DEPENDS sdk_postgres sdk_mysql sdk_sqlite in_process_cluster postgres_server mysql_server
   LABELS slow)
 vow_test_on_mysql(sdk_rows 1 full databases_test sdk_rows --gtest_filter=*Mariadb*:AcrossDatabases*)
+
+vow_test(sdk_mistakes IN databases
+  SOURCES mistakes_test.cc
+  DEPENDS sdk_postgres sdk_mysql sdk_sqlite in_process_cluster postgres_server mysql_server
+  LABELS slow asan tsan)
+vow_test_on_mysql(sdk_mistakes 1 slow databases_test sdk_mistakes --gtest_filter=*Mariadb*)

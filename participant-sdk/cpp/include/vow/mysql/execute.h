@@ -27,9 +27,10 @@ namespace vow::mysql {
 /// client::run() cannot tell that a deadlock or a lock timeout should be retried.
 [[noreturn]] inline void throw_error(MYSQL_STMT* statement,
                                      const std::string& operation = "a prepared statement") {
-  throw_error(
-      {::mysql_stmt_sqlstate(statement), ::mysql_stmt_errno(statement), ::mysql_stmt_error(statement)},
-      operation);
+  const sql::error_info cause{::mysql_stmt_sqlstate(statement), ::mysql_stmt_errno(statement),
+                              ::mysql_stmt_error(statement)};
+  detail::report_error(statement->mysql, cause);
+  throw_error(cause, operation);
 }
 
 namespace detail {

@@ -17,6 +17,10 @@ namespace vow::mysql {
 
 using sql::isolation;
 
+namespace detail {
+struct driver;  // defined in mysql.h
+}
+
 /// Options of a mysql::resource. All have defaults.
 struct options {
   /// Size of the pool for branches and actions; an eighth is reserved for actions. Phase two and recovery open up to half as many more
@@ -52,8 +56,8 @@ struct options {
   /// Codes of `vow doctor` errors to ignore at startup, for example {"VOW-5132"}.
   std::vector<std::string> ignored_findings{};
   /// Opens separate connections, with the same database and user, for phase two, recovery and deadlock
-  /// detection. It must not borrow them from the application's pool. See adapt().
-  sql::connect_function phase_two_connect{};
+  /// detection. It must not borrow them from the application's pool.
+  sql::any_connect_function<detail::driver> phase_two_connect{};
 };
 
 /// Opens the database behind a `resource`. Throws if it is unreachable or misconfigured.
@@ -63,5 +67,12 @@ struct options {
 
 /// Throws the vow::error for a failed `operation`, such as "connecting to db.example:3306".
 [[noreturn]] VOW_EXPORT void throw_error(const sql::error_info& cause, const std::string& operation);
+
+namespace detail {
+
+// Tells the transaction that uses the connection, if there is one, about a failed statement.
+VOW_EXPORT void report_error(const void* handle, const sql::error_info& cause);
+
+}  // namespace detail
 
 }  // namespace vow::mysql

@@ -52,7 +52,10 @@ std::string run_handler(Handler& handler, tx& txn, const HTTPResponse& response)
   if constexpr (std::is_void_v<std::invoke_result_t<Handler&, tx&>>) {
     handler(txn);
   } else {
-    body = handler(txn);
+    // Construct the string, because an assignment would also accept `false` or 402, as a character.
+    static_assert(std::is_constructible_v<std::string, std::invoke_result_t<Handler&, tx&>>,
+                  "the handler must return the response's body; to fail, throw vow::poco::http_error");
+    body = std::string(handler(txn));
   }
 
   if (!is_success(response.getStatus())) throw unsuccessful_response(response, std::move(body));

@@ -15,6 +15,10 @@ namespace vow::postgres {
 
 using sql::isolation;
 
+namespace detail {
+struct driver;  // defined in postgres.h
+}
+
 /// Options of a postgres::resource. All have defaults.
 struct options {
   /// Size of the pool for branches and actions; an eighth is reserved for actions. Phase two and recovery open up to half as many more
@@ -49,9 +53,8 @@ struct options {
   bool reset_session = false;
   /// Opens separate connections, with the same database, role and settings, for phase two, recovery and
   /// deadlock detection. Set it behind a pooler, so that work waiting for locks cannot take the connections
-  /// that release them. It must lead to another pool of at least three connections, or to the server. See
-  /// adapt().
-  sql::connect_function phase_two_connect{};
+  /// that release them. It must lead to another pool of at least three connections, or to the server.
+  sql::any_connect_function<detail::driver> phase_two_connect{};
 };
 
 /// Opens the database behind a `resource`. Throws if it is unreachable or misconfigured.

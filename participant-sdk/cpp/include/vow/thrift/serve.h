@@ -77,7 +77,7 @@ template <class... Expected>
 ///
 /// A vow::error from `handler` reaches the caller as vow.CallFailed. Other exceptions propagate. `Expected` lists
 /// the declared exceptions after which the caller may continue; each needs a field `vow` of type vow.Branches.
-template <class... Expected, class Request, class Response, blocking<tx&> Handler>
+template <class... Expected, class Request, class Response, fails_by_throwing<tx&> Handler>
 void serve(client& owner, std::string_view name, const Request& request, Response& response,
            Handler&& handler, run_options options = run_options{}) {
   options.allow_unused = true;  // Thrift does not reveal whether a method writes.
