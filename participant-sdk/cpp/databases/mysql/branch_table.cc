@@ -6,7 +6,7 @@
 
 #include "common/base/scope_exit.h"
 #include "participant-sdk/cpp/databases/mysql/error_mapping.h"
-#include "participant-sdk/cpp/databases/mysql/lock_timeout_watch.h"
+#include "participant-sdk/cpp/databases/mysql/error_watch.h"
 #include "participant-sdk/cpp/databases/mysql/server.h"
 #include "participant-sdk/cpp/databases/sql/schema.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
@@ -149,11 +149,11 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
   try {
     sql::RecordRows table(make_runner(id, *conn), dialect, conn->qualify("vow_branch"), access_row);
     void* const handle = conn->begin_work();
-    const LockTimeoutWatch watch(handle);
+    const ErrorWatch watch(handle);
     work(handle, table);
 
     watch.note_last_error(*conn);
-    if (const auto timeout = watch.timeout()) throw to_error(*timeout, "a statement of " + id.name(), id.xid);
+    if (const auto failure = watch.failure(id)) throw *failure;
     commit(*conn, id, table.has_written());
     is_committed = true;
   } catch (const error&) {

@@ -24,7 +24,7 @@ void* XaBranch::handle() {
 
 bool XaBranch::access_row(const row_request& request) {
   require_state(State::active, "cannot lock rows");
-  watch_.note_last_error(session());
+  watch_->note_last_error(session());
 
   const std::string& column = owner_.config().version_column;
   if (request.operation == row_request::kind::expect) return pin_version(session(), column, request);
@@ -36,14 +36,17 @@ void XaBranch::begin_call() { run_savepoint_sql("SAVEPOINT vow_call"); }
 // The release fails if the application has swallowed a deadlock, or has left the branch.
 void XaBranch::end_call(bool keep) {
   require_state(State::active, "cannot run statements");
-  require_no_lock_timeout();
+  require_no_transient_error();
   if (!keep) run_savepoint_sql("ROLLBACK TO SAVEPOINT vow_call");
   run_savepoint_sql("RELEASE SAVEPOINT vow_call");
 }
 
-void XaBranch::require_no_lock_timeout() {
-  watch_.note_last_error(session());
-  if (const auto timeout = watch_.timeout()) throw abort_with(*timeout, "a statement");
+void XaBranch::require_no_transient_error() {
+  watch_->note_last_error(session());
+  if (const auto failure = watch_->failure(id_)) {
+    rollback();
+    throw *failure;
+  }
 }
 
 void XaBranch::run_savepoint_sql(const std::string& sql) {
@@ -60,12 +63,13 @@ bool XaBranch::is_transient(const std::exception& cause) const {
   if (const auto* known = dynamic_cast<const error*>(&cause)) return known->retryable();
   if (const auto* info = dynamic_cast<const sql::failure*>(&cause)) return is_retryable(info->info());
   if (state_ != State::active) return false;
-  return watch_.timeout() || is_retryable(session().describe_error(cause));
+  return (watch_ && watch_->failure(id_)) || is_retryable(session().describe_error(cause));
 }
 
 prepare_result XaBranch::prepare() {
   require_state(State::active, "cannot prepare");
-  require_no_lock_timeout();
+  require_no_transient_error();
+  watch_.reset();
   if (mode_ == access_mode::read_only) {
     finish_read_only();
     return prepare_result::read_only;
@@ -114,7 +118,8 @@ void XaBranch::finish_read_only() {
 
 void XaBranch::commit_one_phase(const preparation& record_id) {
   require_state(State::active, "cannot commit");
-  require_no_lock_timeout();
+  require_no_transient_error();
+  watch_.reset();
   if (mode_ == access_mode::read_only) {
     finish_read_only();
     return;
@@ -191,6 +196,7 @@ void XaBranch::finish(bool is_commit) {
 }
 
 bool XaBranch::send_rollback() {
+  watch_.reset();
   state_ = State::rolled_back;
   session().clear_deadline();
   (void)session().try_run("XA END " + name_);  // fails after a deadlock, or if it has already run

@@ -21,8 +21,9 @@
 #include <exception>
 #include <optional>
 #include <string>
+#include <utility>
 
-#include "participant-sdk/cpp/databases/mysql/lock_timeout_watch.h"
+#include "participant-sdk/cpp/databases/mysql/error_watch.h"
 #include "participant-sdk/cpp/databases/mysql/server.h"
 
 #include "vow/branch.h"
@@ -54,8 +55,8 @@ class XaBranch final : public branch {
 
   [[nodiscard]] Session& session() const { return **lease_; }
   void require_state(State expected, const char* operation) const;
-  // Rolls back and throws if a statement of the application has timed out.
-  void require_no_lock_timeout();
+  // Rolls back and throws if the application has swallowed a transient error.
+  void require_no_transient_error();
   void run_savepoint_sql(const std::string& sql);
   void send_prepare();
   void finish_read_only();
@@ -74,7 +75,7 @@ class XaBranch final : public branch {
   const std::string name_;
   const access_mode mode_;
   void* const handle_;
-  const LockTimeoutWatch watch_{handle_};
+  std::optional<ErrorWatch> watch_{std::in_place, handle_};  // while the application uses the connection
   State state_ = State::active;
 };
 

@@ -11,7 +11,7 @@
 /// });
 /// @endcode
 ///
-/// A lock timeout in execute() or run() prevents the commit even if the application catches it, and the transaction
+/// A lock timeout or a deadlock in execute() or run() prevents the commit even if the application catches it, and the transaction
 /// is retried. The C API works on the connection too, but then check every result: the server rolls back only the
 /// failed statement. See throw_error() for prepared statements.
 ///
@@ -125,13 +125,13 @@ class connection final : public sql::connection {
 
   /// Runs a statement on any connection. Throws sql::failure.
   [[nodiscard]] static sql::query_result execute(MYSQL* conn, const std::string& sql) {
-    if (::mysql_real_query(conn, sql.data(), static_cast<unsigned long>(sql.size())) != 0) fail(conn);
+    if (::mysql_real_query(conn, sql.data(), static_cast<unsigned long>(sql.size())) != 0) fail(conn, sql);
 
     const std::unique_ptr<MYSQL_RES, void (*)(MYSQL_RES*)> result(::mysql_store_result(conn),
                                                                   ::mysql_free_result);
     if (result == nullptr) {
       // A statement without result columns has no result set. For any other, a missing one is an error.
-      if (::mysql_field_count(conn) != 0) fail(conn);
+      if (::mysql_field_count(conn) != 0) fail(conn, sql);
       return {.rows = {},
               .affected_rows = ::mysql_affected_rows(conn),
               .last_insert_id = ::mysql_insert_id(conn)};
@@ -153,10 +153,8 @@ class connection final : public sql::connection {
   }
 
  private:
-  [[noreturn]] static void fail(MYSQL* conn) {
-    const sql::error_info cause = last_error(conn);
-    detail::report_error(conn, cause);
-    throw sql::failure(cause);
+  [[noreturn]] static void fail(MYSQL* conn, const std::string& statement) {
+    throw sql::failure(detail::report_error(conn, last_error(conn), statement));
   }
 
   handle owner_;

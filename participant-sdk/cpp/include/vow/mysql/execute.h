@@ -22,18 +22,13 @@
 
 namespace vow::mysql {
 
-/// Throws the vow::error for a prepared statement that has failed. Call it from your own wrapper of
-/// `mysql_stmt_execute()` before the statement is closed. Closing it clears the connection's error, after which
-/// client::run() cannot tell that a deadlock or a lock timeout should be retried.
-[[noreturn]] inline void throw_error(MYSQL_STMT* statement,
-                                     const std::string& operation = "a prepared statement") {
+namespace detail {
+
+[[noreturn]] inline void fail(MYSQL_STMT* statement, std::string_view sql, const std::string& operation) {
   const sql::error_info cause{::mysql_stmt_sqlstate(statement), ::mysql_stmt_errno(statement),
                               ::mysql_stmt_error(statement)};
-  detail::report_error(statement->mysql, cause);
-  throw_error(cause, operation);
+  throw_error(report_error(statement->mysql, cause, sql), operation);
 }
-
-namespace detail {
 
 inline std::string describe(std::string_view sql) { return "\"" + std::string(sql.substr(0, 200)) + "\""; }
 
@@ -106,7 +101,7 @@ class statement {
   [[nodiscard]] MYSQL_STMT* get() const { return handle_.get(); }
   [[nodiscard]] bool has_result_set() const { return ::mysql_stmt_field_count(get()) != 0; }
   void check(int status) const {
-    if (status != 0) throw_error(get(), describe(sql_));
+    if (status != 0) fail(get(), sql_, describe(sql_));
   }
 
   // The driver would read past the end of the bindings.
@@ -178,6 +173,15 @@ class statement {
 };
 
 }  // namespace detail
+
+/// Throws the vow::error for a prepared statement that has failed. Call it from your own wrapper of
+/// `mysql_stmt_execute()` before the statement is closed. Closing it clears the connection's error, after which
+/// client::run() cannot tell that a deadlock or a lock timeout should be retried. If the statement has `NOWAIT`,
+/// pass its SQL as `operation`.
+[[noreturn]] inline void throw_error(MYSQL_STMT* statement,
+                                     const std::string& operation = "a prepared statement") {
+  detail::fail(statement, operation, operation);
+}
 
 /// Same as the overload below, for arguments whose number is known only at run time.
 inline sql::query_result execute(MYSQL* conn, std::string_view sql,

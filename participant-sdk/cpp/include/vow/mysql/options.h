@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "vow/database.h"
@@ -70,8 +71,10 @@ struct options {
 
 namespace detail {
 
-// Tells the transaction that uses the connection, if there is one, about a failed statement.
-VOW_EXPORT void report_error(const void* handle, const sql::error_info& cause);
+// Tells the transaction that uses the connection, if there is one, about a failed statement. Returns the error to
+// throw, which is an earlier transient one if the application has swallowed that.
+[[nodiscard]] VOW_EXPORT sql::error_info report_error(const void* handle, const sql::error_info& cause,
+                                                      std::string_view statement);
 
 }  // namespace detail
 
