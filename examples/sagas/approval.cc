@@ -1,7 +1,6 @@
 // Places an order that, above 1,000.00, waits up to two days for a person's approval. The wait occupies no
 // thread.
 #include <cstdint>
-#include <stdexcept>
 
 #include "sagas.h"
 
@@ -22,7 +21,7 @@ std::string examples::approval(vow::saga& s, const std::string& input) {
         .service = "mail", .path = "/approval-requests", .body = object({{"saga", s.id()}})};
     s.step("ask", {.call = ask, .compensate = "none"});
     const std::string decision = s.wait_for("decision", 48h);
-    if (!member(decision, "approved").extract<bool>()) throw std::runtime_error("the order was declined");
+    if (!member(decision, "approved").extract<bool>()) throw vow::refused("the order was declined");
   }
 
   const vow::http_call charge{.service = "payments",

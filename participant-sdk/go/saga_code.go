@@ -33,6 +33,7 @@ type Saga struct {
 	recorded int // steps that the coordinator has
 	position int
 	ended    bool
+	fault    error // the latest error that the SDK has raised in this run
 }
 
 type sagaHandler func(*Saga, json.RawMessage) (any, error)
@@ -41,7 +42,11 @@ var sagaNamePattern = regexp.MustCompile(`^[\w-]{1,64}$`)
 
 // RegisterSaga serves a saga as code. The coordinator records each step, and after an interruption runs fn
 // again from the start, in any process, with the recorded outputs. fn must therefore be deterministic, and
-// have effects only through the Saga. An error or a panic aborts the saga, which compensates its steps.
+// have effects only through the Saga.
+//
+// An error of fn's own aborts the saga, which compensates its steps. A panic does not, and neither does an error
+// that fn passes on from a method of the Saga, or an input that cannot be decoded. `vow status` then reports the
+// saga, and the coordinator runs fn again.
 func RegisterSaga[In, Out any](c *Client, name string, fn func(*Saga, In) (Out, error)) error {
 	if !sagaNamePattern.MatchString(name) {
 		return errs.BadOptions.With("the saga name '"+name+"' is invalid",
@@ -51,7 +56,8 @@ func RegisterSaga[In, Out any](c *Client, name string, fn func(*Saga, In) (Out, 
 	return announce(c, c.sagas, name, func(s *Saga, raw json.RawMessage) (any, error) {
 		var input In
 		if err := wire.Unmarshal(raw, &input); err != nil {
-			return nil, err
+			s.fault = fmt.Errorf("cannot decode the input: %w", err)
+			return nil, s.fault
 		}
 		return fn(s, input)
 	})
@@ -64,9 +70,11 @@ func (c *Client) runSaga(current *session.Session, cmd *wire.Command) {
 	}
 
 	s := &Saga{ID: cmd.Run.Saga, client: c, session: current, recorded: cmd.Run.Steps}
+	isRefused := false
 	err := errs.Protect(func() error {
 		result, err := fn(s, cmd.Run.Input)
 		if err != nil {
+			isRefused = !errors.Is(err, s.fault)
 			return err
 		}
 
@@ -77,10 +85,22 @@ func (c *Client) runSaga(current *session.Session, cmd *wire.Command) {
 		return s.send("end", wire.Object{"steps": s.position, "result": raw}, nil)
 	})
 
-	// If this request is lost, the leader resends the command.
+	// Only the application's decision aborts the saga. Any other failure may be a bug, which a deployment can
+	// still fix.
 	if err != nil {
-		_ = s.send("end", wire.Object{"steps": s.position, "error": errs.Brief(err)}, nil)
+		s.fail(err, !isRefused)
 	}
+}
+
+// fail ends the run with an error, unless it has ended.
+func (s *Saga) fail(err error, isRetryable bool) {
+	if isRetryable && !s.ended {
+		s.client.log.Error("a saga's function failed, and will be retried", "saga", s.ID, "error", err)
+	}
+
+	// If this request is lost, the leader resends the command.
+	_ = s.send("end", wire.Object{"steps": s.position, "error": errs.Brief(err), "retryable": isRetryable}, nil)
+	s.ended = true
 }
 
 // send makes one attempt at a request, unless the run has ended.
@@ -103,7 +123,9 @@ func (s *Saga) send(operation string, body wire.Object, response any) error {
 
 // take submits the step at the current position, and decodes its output. The run ends unless the step
 // completes within a second.
-func (s *Saga) take(step stepJSON, output any) error {
+func (s *Saga) take(step stepJSON, output any) (err error) {
+	defer func() { s.fault = cmp.Or(err, s.fault) }()
+
 	raw, err := sagaJSON("step", step)
 	if err != nil {
 		return err
@@ -220,9 +242,7 @@ func (s *Saga) Record(name string, compute func(context.Context) (any, error), o
 			return err
 		})
 		if err != nil {
-			// The leader also resends the command if this request is lost.
-			_ = s.send("end", wire.Object{"steps": s.position, "error": errs.Brief(err), "retryable": true}, nil)
-			s.ended = true
+			s.fail(err, true)
 		}
 	}
 	return s.take(step, output)

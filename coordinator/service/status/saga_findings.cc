@@ -163,9 +163,10 @@ void add_function_finding(SagaRuns::Problem::Kind kind, const std::string& saga,
       add_finding(
           findings, "saga_function_failing", Severity::warning,
           fmt::format("The function of {} fails in {}.", saga, affected),
-          "Fix the cause, or deploy a fix that keeps the recorded steps; Vow retries automatically. "
-          "If the function can never succeed, run `vow saga force`, which compensates nothing. Then check "
-          "which steps took effect, and complete or undo the work manually.");
+          "Fix the cause, or deploy a fix that keeps the recorded steps; Vow retries automatically, and the "
+          "deadlines keep running. If the function can never succeed, run `vow saga abort`. After the pivot, "
+          "run `vow saga force` instead, which compensates nothing. Then check which steps took effect, and "
+          "complete or undo the work manually.");
       break;
     case Kind::hung:
       add_finding(findings, "saga_function_hung", Severity::warning,

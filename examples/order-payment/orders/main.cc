@@ -62,7 +62,7 @@ vow::saga_function approved_delivery_saga(const std::string& couriers) {
                                                  .compensate = "POST " + couriers + "/cancellations"});
 
     const auto approval = parse(s.wait_for("approval"));
-    if (!approval->get("approved").extract<bool>()) throw std::runtime_error("the delivery was declined");
+    if (!approval->get("approved").extract<bool>()) throw vow::refused("the delivery was declined");
 
     auto delivery = parse(input);
     delivery->set("courier", parse(reservation)->get("courier"));

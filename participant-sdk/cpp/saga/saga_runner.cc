@@ -43,6 +43,16 @@ std::string describe_function_error(const std::exception_ptr& failure) {
   return message;
 }
 
+bool is_refusal(const std::exception_ptr& failure) {
+  try {
+    std::rethrow_exception(failure);
+  } catch (const refused&) {
+    return true;
+  } catch (...) {
+    return false;
+  }
+}
+
 }  // namespace
 
 // One execution of a saga's function.
@@ -178,6 +188,11 @@ void SagaRun::report_failure(const std::exception_ptr& failure, bool is_retryabl
   request.steps = position_;
   request.__set_error(describe_function_error(failure));
   request.retryable = is_retryable;
+
+  if (is_retryable && !has_ended_) {
+    runtime_.log(log_level::warning, fmt::format("saga {} ({}): the function failed, and will be retried: {}",
+                                                 id(), task_.name, request.error));
+  }
   report(request);
 }
 
@@ -202,7 +217,9 @@ void SagaRun::execute(const saga_function& function) {
     returned.steps = position_;
     report(returned);
   });
-  if (failure) report_failure(failure, /*is_retryable=*/false);
+
+  // Only a refusal aborts the saga. Any other exception may be a bug, which a deployment can still fix.
+  if (failure) report_failure(failure, /*is_retryable=*/!is_refusal(failure));
 }
 
 void SagaRunner::define(const std::string& name, saga_function function) {

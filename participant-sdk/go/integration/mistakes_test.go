@@ -4,10 +4,12 @@ package integration
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"sync"
 	"testing"
 	"time"
@@ -258,6 +260,34 @@ func TestMistakesHaveTheirOwnRemedies(t *testing.T) {
 	}
 
 	expectError(t, client.Run(background, "allowed", exec(postgres, "SELECT pg_advisory_xact_lock(7), 'get_lock('")), nil)
+}
+
+// New code can have other types than the code that started the saga, or recorded its steps.
+func TestValueThatCannotBeDecodedStallsASaga(t *testing.T) {
+	client, name := newClient(t, vow.Config{}), uniqueName()
+	expectError(t, vow.RegisterSaga(client, name, func(saga *vow.Saga, _ int) (amount int, err error) {
+		if err := saga.Record("amount", func(context.Context) (any, error) { return "ten", nil }, &amount); err != nil {
+			return 0, fmt.Errorf("the amount: %w", err)
+		}
+		return amount, nil
+	}), nil)
+
+	for input, cause := range map[any]string{"one": "cannot decode the input", 1: "the amount"} {
+		id := vow.Must(client.StartSaga(background, name, input, vow.SagaOptions{})).ID
+
+		var saga struct {
+			State    string
+			RunError string `json:"run_error"`
+		}
+		waitUntil(t, "the function has failed", func() bool {
+			response := vow.Must(http.Get("http://" + os.Getenv("VOW_ENDPOINTS") + "/v1/sagas/" + id))
+			defer response.Body.Close()
+			expectError(t, json.NewDecoder(response.Body).Decode(&saga), nil)
+			return saga.RunError != "" || saga.State != "running"
+		})
+		expect(t, "the state", saga.State, "running")
+		expectText(t, saga.RunError, cause)
+	}
 }
 
 func TestRequestThatIsRepeatedBelowTheTransportHasARemedy(t *testing.T) {

@@ -137,7 +137,7 @@ func TestPlainStepIsCompensatedWithTheSameKey(t *testing.T) {
 		if err := saga.Step("mail", vow.StepOptions{Call: s.name + "/mail"}, nil); err != nil {
 			return nil, err
 		}
-		panic("bug")
+		return nil, errDeclined
 	}), nil)
 	saga := vow.Must(s.StartSaga(background, s.name, nil, vow.SagaOptions{}))
 	expect(t, "the state", vow.Must(s.WaitForSaga(background, saga.ID)).State, "compensated")

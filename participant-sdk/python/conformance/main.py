@@ -48,6 +48,11 @@ def run_saga(saga: vow.Saga, elements: list[Json]) -> list[object]:
             outputs.append(saga.wait_for(element["name"]))
         else:
             outputs.append(saga.step(element["name"], element["call"], element["input"]))
+
+        if "bug" in element and os.path.exists(element["bug"]):
+            raise KeyError("no discount")
+        if "refuse" in element:
+            raise vow.Refused("not approved")
     return outputs
 
 

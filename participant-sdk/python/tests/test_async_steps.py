@@ -80,14 +80,16 @@ def test_saga_takes_its_steps_in_the_order_of_the_calls_and_is_replayed(client):
     assert len(runs) >= 2
 
 
-def test_exception_aborts_an_async_saga(client):
+def test_only_a_refusal_aborts_an_async_saga(client):
+    errors = [vow.Refused("sold out"), KeyError("sku")]
+
     @client.saga("failing")
     async def failing(saga, _):
         await saga.sleep("nap", 0.001)
-        raise KeyError("sku")
+        raise errors.pop()
 
     status = client.wait_for_saga(client.start_saga("failing"))
-    assert status.state == "compensated" and "KeyError" in status.reason
+    assert (status.state, status.reason) == ("compensated", "sold out")
 
 
 def test_loop_that_ends_does_not_abort_a_saga(idle_client):

@@ -144,7 +144,7 @@ def test_step_that_returns_a_generator_is_retried(client):
     @client.saga("abort")
     def abort(saga, _):
         saga.step("send", "mail/send")
-        raise KeyError
+        raise vow.Refused("declined")
 
     assert (client.wait_for_saga(client.start_saga("abort")).state, outputs) == ("compensated", [])
 

@@ -1,6 +1,7 @@
 // The conformance program of the C++ SDK. README.md specifies its behavior.
 #include <csignal>
 #include <cstdlib>
+#include <filesystem>
 #include <iostream>
 #include <map>
 #include <mutex>
@@ -173,6 +174,8 @@ std::string run_saga(vow::saga& saga, const std::string& input) {
     if (step.has("wait")) outputs += saga.wait_for(name);
     if (step.has("call"))
       outputs += saga.step(name, {.call = text(step, "call"), .input = to_json(step.get("input"))});
+    if (step.has("bug") && std::filesystem::exists(text(step, "bug"))) throw std::out_of_range("no discount");
+    if (step.has("refuse")) throw vow::refused("not approved");
   }
   return '[' + outputs + ']';
 }

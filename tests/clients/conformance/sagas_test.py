@@ -1,5 +1,8 @@
 """Saga steps, sagas as code and signals."""
-from conformance.fixture import ConformanceTest, databases_for, for_each_sdk, nightly, on_each_database, with_fault
+import json
+
+from conformance.fixture import (ConformanceTest, databases_for, for_each_sdk, nightly, on_each_database, on_postgres,
+                                 with_fault)
 from conformance.transfers import MESSAGES
 from processes import wait_until
 
@@ -51,6 +54,42 @@ class Sagas(ConformanceTest):
             self.assertEqual(transfer.wait(second, transfer.start(second, *arguments)).get("state"), "compensated")
             self.assertEqual(first.database.trace(transfer, "compensate"), transfer.trace)
             self.assertNotIn(transfer.id, second.database.effects())
+
+    @on_postgres
+    def test_refusal_of_the_function_compensates_its_steps(self, bank, first, second):
+        transfer = bank.transfer("saga")
+        debit, credit = transfer.steps()
+        saga = transfer.start(second, first.name, [debit | {"refuse": True}, credit])
+        self.assertEqual(transfer.wait(second, saga).get("state"), "compensated")
+        self.assertEqual(first.database.effects()[transfer.id], ["compensate", "execute"])
+
+    def test_bug_in_the_function_stalls_the_saga_until_it_is_fixed(self):
+        # On the shared cluster, the findings about earlier tests' programs could fill the status.
+        bank = self.private_bank("status")
+        self.populate(bank, "sqlite")
+        first, second = bank.programs
+
+        def finding():
+            self.assertEqual(bank.cluster.get(f"/v1/sagas/{saga}")["state"], "running")
+            status = json.loads(bank.cluster.vow("status", "--output=json", exit_codes=(0, 1, 2)))
+            for candidate in status["findings"]:
+                if candidate.get("saga") == saga:
+                    return candidate
+            raise OSError(f"none for {saga} in {status['findings']}")
+
+        bug = bank.sandbox.directory() / "bug"
+        bug.touch()
+        transfer = bank.transfer("saga")
+        debit, credit = transfer.steps()
+        saga = transfer.start(second, first.name, [debit | {"bug": str(bug)}, credit])
+
+        found = wait_until("the status reports the saga", finding, interval=0.2)
+        self.assertEqual(found["kind"], "saga_function_failing")
+        self.assertIn("no discount", found["error"])
+
+        bug.unlink()
+        self.assertEqual(transfer.wait(second, saga).get("state"), "completed")
+        bank.check()
 
     @on_each_database
     def test_compensation_fails_while_its_row_is_lost(self, bank, first, _):

@@ -1,4 +1,5 @@
 // Tests sagas as code through the public API, with the test kit's crashes and virtual time.
+#include <algorithm>
 #include <atomic>
 #include <memory>
 #include <mutex>
@@ -48,6 +49,9 @@ class SagaReplay : public ::testing::Test {
     options.log = [this](log_level, std::string_view message) {
       if (message.find("is recorded as") != std::string::npos) ++mismatches_;
       if (message.find("must rethrow") != std::string::npos) ++warnings_;
+
+      const std::lock_guard guard(mutex_);
+      log_.emplace_back(message);
     };
     auto worker = std::make_unique<SagaWorker>(options);
     worker->trip = worker->define_saga("trip", std::move(function));
@@ -62,8 +66,20 @@ class SagaReplay : public ::testing::Test {
     return trace_;
   }
 
+  // Waits until the saga's function has failed twice with the cause, and checks that the saga still runs.
+  void expect_stalled(const std::string& id, const std::string& cause) {
+    const auto is_failure =
+        ::testing::Matches(::testing::AllOf(HasSubstr(id), HasSubstr("retried"), HasSubstr(cause)));
+    EXPECT_TRUE(eventually([&] {
+      const std::lock_guard guard(mutex_);
+      return std::ranges::count_if(log_, is_failure) >= 2;
+    })) << cause;
+    EXPECT_EQ(app_.wait_for_saga(id, 0ms).state, saga_state::running);
+  }
+
   std::mutex mutex_;
-  std::string trace_;  // guarded by mutex_
+  std::string trace_;             // guarded by mutex_
+  std::vector<std::string> log_;  // of the workers; guarded by mutex_
   std::atomic<int> mismatches_{0};
   std::atomic<int> warnings_{0};
   testing::cluster cluster_;
@@ -146,7 +162,7 @@ TEST_F(SagaReplay, CatchingTheSuspensionChangesNothing) {
       return s.wait_for("approval");
     } catch (...) {
       ++ended;
-      if (input == "1") throw std::runtime_error("translated");
+      if (input == "1") throw refused("translated");
       if (input == "2") s.step("fallback", {.call = "shop/book"});
       return "false";
     }
@@ -182,11 +198,11 @@ TEST_F(SagaReplay, ChangedCodeLeavesTheSagaForTheRightProcess) {
   EXPECT_EQ(trace(), "do 1; ");
 }
 
-TEST_F(SagaReplay, ExceptionAfterThePivotRetriesTheRun) {
+TEST_F(SagaReplay, RefusalAfterThePivotRetriesTheRun) {
   std::atomic<int> failures{0};
   const auto worker = start_worker("worker", [&](saga& s, const std::string& input) {
     const std::string result = trip_function(s, input);
-    if (++failures <= 2) throw std::runtime_error("the printer is out of paper");
+    if (++failures <= 2) throw refused("the printer is out of paper");
     return result;
   });
   EXPECT_EQ(outcome_of(start()).state, saga_state::completed);
@@ -204,7 +220,7 @@ TEST_F(SagaReplay, ShutdownOnlyEndsTheRun) {
       } catch (const misuse&) {
         continue;
       } catch (...) {
-        throw std::runtime_error("the application is shutting down");
+        throw refused("the application is shutting down");
       }
     }
   });
@@ -261,7 +277,7 @@ TEST_F(SagaReplay, UnusableOutputFailsItsUseWithTheCause) {
     const std::string id = start(input);
     ASSERT_EQ(app_.signal_saga(id, "document", '"' + std::string(30'000, 'x') + '"'),
               signal_result::accepted);
-    EXPECT_THAT(outcome_of(id).reason, HasSubstr("is unusable: the saga's values"));
+    expect_stalled(id, "is unusable: the saga's values");
   }
   EXPECT_EQ(trace(), "");
 }
@@ -291,7 +307,7 @@ TEST(SagaPathSegment, EncodesDelimitersAndPlaceholders) {
   EXPECT_THROW((void)path_segment(""), misuse);
 }
 
-TEST_F(SagaReplay, InvalidStepsAndResultsAbortWithTheCause) {
+TEST_F(SagaReplay, InvalidStepsAndResultsStallWithTheCause) {
   const auto worker = start_worker("worker", [](saga& s, const std::string& input) -> std::string {
     s.step("hotel", {.call = "shop/book", .input = input});
     if (input == "1") s.step("pay", {.call = "shop/book", .input = R"(1, "pivot": true)"});
@@ -299,11 +315,11 @@ TEST_F(SagaReplay, InvalidStepsAndResultsAbortWithTheCause) {
     if (input == "3") return std::string(2'000'000, '1');
     return "not JSON";
   });
-  EXPECT_THAT(outcome_of(start("1")).reason, HasSubstr("the input of a saga step is not valid JSON"));
-  EXPECT_THAT(outcome_of(start("2")).reason, HasSubstr("two words"));
-  EXPECT_THAT(outcome_of(start("3")).reason, HasSubstr("result is too large"));
-  EXPECT_THAT(outcome_of(start("4")).reason, HasSubstr("not valid JSON"));
-  EXPECT_EQ(trace(), "do 1; undo 1; do 2; undo 2; do 3; undo 3; do 4; undo 4; ");
+  expect_stalled(start("1"), "the input of a saga step is not valid JSON");
+  expect_stalled(start("2"), "two words");
+  expect_stalled(start("3"), "result is too large");
+  expect_stalled(start("4"), "not valid JSON");
+  EXPECT_EQ(trace(), "do 1; do 2; do 3; do 4; ");
 }
 
 TEST_F(SagaReplay, StartsByKeyOrInATransaction) {

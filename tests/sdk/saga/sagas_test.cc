@@ -126,11 +126,11 @@ TYPED_TEST(SagasTest, SupportLoopsInCode) {
   EXPECT_EQ(this->cents(), "4");
 }
 
-TYPED_TEST(SagasTest, CompensateIfFunctionThrows) {
+TYPED_TEST(SagasTest, CompensateIfFunctionRefuses) {
   const auto defined = this->client_.define_saga("sale", [](saga& flow, const std::string&) -> std::string {
     flow.step("a", {.call = "prices/raise", .input = "1"});
     flow.step("b", {.call = "prices/raise", .input = "2"});
-    throw std::domain_error("too expensive");
+    throw refused("too expensive");
   });
   const saga_status status = this->client_.start_saga("sale", {}, {.wait = std::chrono::seconds(20)});
   EXPECT_EQ(status.state, saga_state::compensated);

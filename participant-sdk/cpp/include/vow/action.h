@@ -61,8 +61,8 @@ struct branch_info {
   std::weak_ptr<const void> lifetime{};
 };
 
-/// The exception that a saga step throws for a business failure, such as "sold out". It aborts the saga. Any
-/// other exception causes the step to be retried.
+/// The exception that a saga's step or function throws for a business failure, such as "sold out". It aborts
+/// the saga. Any other exception causes the step or function to be retried.
 class VOW_EXPORT refused : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;

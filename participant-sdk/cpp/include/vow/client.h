@@ -268,10 +268,10 @@ class VOW_EXPORT client {
                  run_options = run_options{}) = delete;  // Remove `mutable` from the body.
 
   /// Defines a saga as code (see saga.h), whose `function` this process then runs on client threads. `name`
-  /// consists of 1 to 64 letters, digits, '-' and '_'. The function's return completes the saga. Its
-  /// exception aborts the saga, or after the pivot makes the coordinator retry the run. The saga stays
-  /// defined until the returned object is destroyed, so declare that after the resources and other objects
-  /// that the function uses.
+  /// consists of 1 to 64 letters, digits, '-' and '_'. The function's return completes the saga, and
+  /// vow::refused aborts it before the pivot. After any other exception, `vow status` reports the saga, and
+  /// the coordinator retries the run. The saga stays defined until the returned object is destroyed, so
+  /// declare that after the resources and other objects that the function uses.
   [[nodiscard]] saga_registration define_saga(const std::string& name, saga_function function);
   /// Starts a saga with a JSON input. `saga` is a JSON definition, or the name of a saga as code, which any
   /// process may define. Retries for up to five minutes. It then throws outcome_unknown, whose message has

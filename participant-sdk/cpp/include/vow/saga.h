@@ -31,6 +31,7 @@
 #include <variant>
 #include <vector>
 
+#include "vow/action.h"
 #include "vow/export.h"
 #include "vow/retry.h"
 
@@ -135,7 +136,8 @@ class VOW_EXPORT saga {
   sdk::SagaRun* run_;
 };
 
-/// The function of a saga. It receives the JSON input and returns the JSON result, where empty means null.
+/// The function of a saga. It receives the JSON input and returns the JSON result, where empty means null. To
+/// abort the saga, it throws vow::refused.
 using saga_function = std::function<std::string(saga&, const std::string& input)>;
 
 /// Keeps a saga defined in its client; see client::define_saga(). Its destruction ends the runs of the

@@ -66,9 +66,9 @@ type stepInput struct {
 }
 
 type sagaElement struct {
-	Name, Call   string
-	Input        json.RawMessage
-	Record, Wait bool
+	Name, Call, Bug      string
+	Input                json.RawMessage
+	Record, Wait, Refuse bool
 }
 
 type bank struct {
@@ -221,6 +221,13 @@ func runSaga(saga *vow.Saga, elements []sagaElement) (_ []json.RawMessage, err e
 		}
 		if err != nil {
 			return nil, err
+		}
+
+		if _, err := os.Stat(e.Bug); err == nil {
+			panic("no discount")
+		}
+		if e.Refuse {
+			return nil, errors.New("not approved")
 		}
 	}
 	return outputs, nil

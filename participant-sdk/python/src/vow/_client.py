@@ -295,7 +295,8 @@ class Client:
     def saga(self, name: str) -> Callable[[SagaFunction], SagaFunction]:
         """Registers `function(saga, input)` as a saga. The function is replayed, so it must be deterministic.
 
-        A function that is defined with `async def` receives an AsyncSaga.
+        Raising Refused aborts the saga. After any other exception, `vow status` reports the saga, and the function runs
+        again. A function that is defined with `async def` receives an AsyncSaga.
         """
         if not re.fullmatch("[A-Za-z0-9_-]{1,64}", name):
             raise misuse(f"invalid saga name {name!r}", "use 1 to 64 letters, digits, '-' and '_'")

@@ -73,7 +73,7 @@ class Deadlock(Error):
 
 
 class Refused(Exception):
-    """A business reason for which a saga step declines its work. The saga aborts."""
+    """A business reason for which a saga's step or function declines its work. The saga aborts."""
 
 
 class Failures:

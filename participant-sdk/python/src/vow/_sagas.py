@@ -15,7 +15,7 @@ from datetime import datetime, timedelta, timezone
 from typing import Any, Literal, NoReturn
 from urllib.parse import quote
 
-from ._errors import Error, describe, fail, misuse
+from ._errors import Error, Refused, describe, fail, misuse
 from ._http import REJECTIONS, Reply
 from ._names import format_labels, to_json
 from ._session import Coordinator, Session
@@ -277,7 +277,7 @@ def _call(function: Callable[[Any, Any], Any], saga: Saga, input: object, loop: 
     try:
         return finished(loop.run(function(AsyncSaga(saga, requests), input), requests))
     except CancelledError:
-        # The loop is shutting down. Leave the saga to another process, because an error would abort it.
+        # The loop is shutting down. Leave the saga to another process, without a finding.
         saga._stop()
 
 
@@ -300,6 +300,9 @@ def run_saga(
         saga._end({"result": result})
     except _RunEnded:
         pass
+    except Refused as refusal:
+        saga._end({"error": describe(refusal)})
     except Exception as error:
-        log.warning("saga %s failed", saga.id, exc_info=True)
-        saga._end({"error": describe(error)})
+        # Keep the saga's steps, because the cause may be a bug, which a deployment can still fix.
+        log.exception("the function of saga %s failed, and will be retried", saga.id)
+        saga._end({"error": describe(error), "retryable": True})

@@ -78,6 +78,7 @@ std::string journey_function(vow::saga& journey, const std::string&) {
   const std::vector<std::string> steps = route_steps(route % routes);
   for (const std::string& call : steps) {
     journey.step("go", {.call = call, .pivot = call == steps.back() && route >= routes});
+    if (draw(20) == 0) throw vow::refused("injected refusal");
     if (draw(20) == 0) throw std::runtime_error("injected error");
   }
   return {};
