@@ -11,6 +11,7 @@ import pymysql
 import pytest
 from conftest import CREDIT, balance, databases, fork
 from processes import wait_until
+from psycopg import sql
 
 import vow
 from vow.httpx import Transport
@@ -135,6 +136,14 @@ def test_callback_must_not_return_unfinished_work(bank, lazy):
     for work in works[:1] if lazy is coroutine else works:  # the coroutine of a TCC callback is awaited
         with pytest.raises(vow.Misuse, match="VOW-5004"):
             bank.client.run(work)
+
+
+def test_session_lock_in_composed_sql_prevents_commit(bank):
+    with pytest.raises(vow.Misuse, match="pg_advisory_xact_lock"), bank.client.transaction():
+        bank.transfer(10)
+        with pytest.raises(vow.Misuse):
+            bank.east.connection().execute(sql.SQL("select pg_advisory_lock({})").format(7))
+    assert bank.balances() == [100, 100]
 
 
 def test_step_that_returns_a_generator_is_retried(client):

@@ -35,4 +35,4 @@ def test_backend(request, node, driver):
     command = [sys.executable, "-B", "-m", "django", "test", "ledger.checks", "--settings=ledger.settings", "--noinput"]
     result = subprocess.run(command, cwd=Path(__file__).parent, env=environment, capture_output=True, timeout=180)
     assert result.returncode == 0, result.stderr.decode()
-    assert b"Ran 24 tests" in result.stderr
+    assert b"Ran 25 tests" in result.stderr

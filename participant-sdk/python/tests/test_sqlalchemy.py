@@ -14,7 +14,7 @@ import pytest
 from conftest import ACCOUNTS, CREDIT
 from processes import ROOT, free_port, wait_until
 from servers import SERVICE
-from sqlalchemy import StaticPool, create_engine, event, select, text
+from sqlalchemy import StaticPool, create_engine, event, func, select, text
 from sqlalchemy.exc import DBAPIError, IntegrityError, StatementError
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, scoped_session
@@ -174,6 +174,57 @@ def test_sessions_commit_only_with_the_transaction(shop):
     assert shop.balances() == [100, 100]
     shop.run(transfer)
     assert shop.balances() == [90, 110]
+
+
+@drivers("mysql+pymysql", "mysql+mysqldb", "mysql+aiomysql")
+@pytest.mark.parametrize(("level", "expected"), [(None, 3), ("AUTOCOMMIT", 3), ("REPEATABLE READ", 2)])
+def test_later_session_sees_new_rows_unless_the_engine_has_a_level(shop, level, expected):
+    shop.enlist(pool_size=1, max_overflow=0, isolation_level=level)
+
+    def count():
+        with shop.session() as session, session.begin():
+            return len(session.scalars(select(Account)).all())
+
+    def count_after_insert():
+        with shop.session() as session:  # its rollback makes InnoDB begin again, which must keep the level
+            session.get(Account, 1)
+        count()
+        shop.server.query(shop.name, "insert into account values (3, 0)")
+        return count()
+
+    def count_in_one_session():
+        with shop.session() as session:
+            before = len(session.scalars(select(Account)).all())
+            shop.server.query(shop.name, "insert into account values (4, 0)")
+            return len(session.scalars(select(Account)).all()) - before
+
+    assert shop.run(count_after_insert) == expected
+    assert shop.call(count_in_one_session) == (level == "AUTOCOMMIT")  # the connection has its own level again
+
+
+@drivers("mysql+pymysql")
+def test_session_can_request_only_the_level_of_its_branch(shop):
+    def request(level):
+        with shop.session() as session:
+            session.connection(execution_options={"isolation_level": level}).execute(text(CREDIT))
+            session.commit()
+
+    shop.run(lambda: [request("READ COMMITTED"), request("AUTOCOMMIT")])
+    with pytest.raises(vow.Misuse, match="create_engine"):
+        shop.run(lambda: request("REPEATABLE READ"))
+    assert shop.balances() == [120, 100]
+
+
+@some_drivers
+def test_session_lock_prevents_commit(shop):
+    def work():
+        shop.add(1, 10)
+        with contextlib.suppress(vow.Misuse), shop.session() as session:
+            session.execute(select(func.pg_advisory_lock(7) if shop.is_postgres else func.get_lock("seats", 1)))
+
+    with pytest.raises(vow.Misuse, match="pg_advisory_xact_lock"):
+        shop.run(work)
+    assert shop.balances() == [100, 100]
 
 
 @all_drivers

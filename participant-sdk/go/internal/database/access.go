@@ -33,8 +33,9 @@ type Access struct {
 	lost     atomic.Bool // a statement has lost the connection
 	TimedOut atomic.Bool // the context of a statement has expired
 
-	transient atomic.Pointer[error] // the first transient error of a statement
-	failure   atomic.Pointer[error] // the first error that prevents the commit
+	transient  atomic.Pointer[error] // the first transient error of a statement
+	retryCause atomic.Pointer[error] // the first transient error that prevents the commit; see TakeBack
+	failure    atomic.Pointer[error] // the first error that prevents the commit
 
 	savepoint savepoint // guarded by turn
 	openTxs   sync.Map  // for each *Tx that has not ended, a channel that its end closes
@@ -68,7 +69,7 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 			*route = tracedRoute{access: a, tx: tx}
 		}
 	}
-	if err := sqltext.CheckJoinable(statement, a.DB.Name); err != nil {
+	if err := sqltext.CheckJoinable(statement, a.DB.Name, a.DB.Dialect.Text().SessionLocks); err != nil {
 		return PreventCommit(ctx, a.Fail(err))
 	}
 	if a.snapshot != nil && a.DB.Dialect == dialect.MySQL && sqltext.IsLockingRead(statement) {
@@ -92,6 +93,9 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 		err := send(ctx, a.Conn.Native)
 		a.observe(err)
 		a.afterStatement(tx, err)
+		if err != nil && a.snapshot == nil && a.DB.Dialect == dialect.MySQL && dialect.MustRetryOnMySQL(err, statement) {
+			a.retryCause.CompareAndSwap(nil, &err)
+		}
 		if err != nil && ctx.Err() == context.DeadlineExceeded {
 			a.TimedOut.Store(true)
 		}
@@ -210,6 +214,12 @@ func TakeBack(interrupt context.CancelFunc, accesses ...*Access) (failure error)
 
 	for _, a := range accesses {
 		a.turn <- struct{}{} // waits for the running statement
+
+		// Fail only now. After a failure, a write no longer waits for its turn at the savepoint, and its error would
+		// not be retried.
+		if cause := async.LoadOrZero(&a.retryCause); cause != nil {
+			a.Fail(errs.Transient.With(a.DB.Name, cause))
+		}
 		if a.savepoint.isOwned {
 			a.Fail(errs.UncommittedWrites.With(a.DB.Name))
 		}

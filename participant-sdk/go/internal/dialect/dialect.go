@@ -91,6 +91,7 @@ type Statements struct {
 	RaiseBound                           string   // with the table, the scope and the cutoff
 	DeleteOldest                         string   // with the table, the condition, the column of the age and the count
 	UpsertInbox                          string   // with the table, the consumer, the ID and the time
+	SessionLocks                         []string // the functions whose locks belong to a connection
 	Retention                            time.Duration
 
 	// These return literals whose values depend on no setting of the connection, such as its character set.

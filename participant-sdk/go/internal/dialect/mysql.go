@@ -90,6 +90,7 @@ var mysqlText = Statements{
 	RaiseBound:   "INSERT INTO %s VALUES (%d, %d) ON DUPLICATE KEY UPDATE deadline = GREATEST(deadline, %[3]d)",
 	DeleteOldest: "DELETE FROM %s WHERE %s ORDER BY %s LIMIT %d",
 	UpsertInbox:  "INSERT INTO %s VALUES (%s, %s, %s, 0) ON DUPLICATE KEY UPDATE duplicates = duplicates + 1",
+	SessionLocks: []string{"get_lock"},
 	Retention:    time.Hour,
 	QuoteText:    func(text string) string { return fmt.Sprintf("X'%x'", text) },
 	QuoteBytes:   func(data []byte) string { return fmt.Sprintf("X'%x'", data) },
@@ -134,6 +135,16 @@ func ExplainImplicitCommit(err error) error {
 	}
 	return errs.BadOptions.With(fmt.Errorf("the statement would end the transaction: %w", err),
 		"run DDL, TRUNCATE, LOCK TABLES and procedures that begin or commit outside the transaction")
+}
+
+// MustRetryOnMySQL reports whether the error of an application's statement prevents the commit. After most
+// transient errors, the server would commit the rest of the work.
+func MustRetryOnMySQL(err error, statement string) bool {
+	// MariaDB reports NOWAIT and WAIT as a timeout too, but the application has requested that one.
+	if MySQLNumber(err) == mysqlLockWaitTimeout {
+		return !sqltext.HasOwnLockTimeout(statement)
+	}
+	return MySQL.IsTransient(err) && !MySQL.IsLost(err)
 }
 
 // MySQLTemplate returns the catalog's entry for an error number. The last entry covers all other numbers.

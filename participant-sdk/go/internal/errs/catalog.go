@@ -27,6 +27,9 @@ var (
 	Nested = define(5004, ErrMisuse, permanent, RolledBack,
 		"cannot begin '%v' inside another transaction",
 		"use the context's transaction, or leave it with vow.WithoutTransaction")
+	SessionLock = define(5004, ErrMisuse, permanent, RolledBack,
+		"cannot call %v in a transaction on %v: the lock would be released before the transaction commits",
+		"use pg_advisory_xact_lock or SELECT FOR UPDATE, which last until the commit, or a named lock with a fence")
 	RegisteredSaga = define(5004, ErrMisuse, permanent, RolledBack,
 		"a registered transaction cannot start a saga or perform a saga step",
 		"start the saga after the commit, or use a transaction without the option `registered`")

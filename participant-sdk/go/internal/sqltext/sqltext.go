@@ -33,8 +33,9 @@ func IsRead(text string) bool {
 	}
 }
 
-// CheckJoinable rejects SQL that would misbehave on the connection of a transaction.
-func CheckJoinable(text, resource string) error {
+// CheckJoinable rejects SQL that would misbehave on the connection of a transaction. sessionLocks has the
+// database's functions whose locks belong to a connection.
+func CheckJoinable(text, resource string, sessionLocks []string) error {
 	first, text := nextToken(text)
 
 	for previous := first; previous != ""; {
@@ -43,8 +44,7 @@ func CheckJoinable(text, resource string) error {
 		switch {
 		case token == "(" && IsOneOf(previous, sessionLocks...):
 			// Its release would precede the commit, and would fail after an error, which leaves it in the pool.
-			return errs.BadOptions.With("cannot take a session's lock with "+previous+" in a transaction on "+resource,
-				"use pg_advisory_xact_lock or SELECT FOR UPDATE, which last until the commit, or Client.Lock")
+			return errs.SessionLock.With(previous, resource)
 		case IsOneOf(first, "copy") && IsOneOf(previous, "from") && IsOneOf(token, "stdin"):
 			return errs.BadOptions.With("cannot run COPY FROM STDIN as a statement in a transaction on "+resource,
 				"use an INSERT of several rows, or the method CopyFrom of vowpgx")
@@ -54,9 +54,18 @@ func CheckJoinable(text, resource string) error {
 	return nil
 }
 
-// sessionLocks has the functions whose locks belong to a connection instead of its transaction.
-var sessionLocks = []string{
-	"get_lock", "pg_advisory_lock", "pg_advisory_lock_shared", "pg_try_advisory_lock", "pg_try_advisory_lock_shared",
+// HasOwnLockTimeout reports whether the SQL limits its wait for a lock with NOWAIT or WAIT.
+func HasOwnLockTimeout(text string) bool {
+	for token, rest := nextToken(text); token != ""; {
+		previous := token
+		token, rest = nextToken(rest)
+
+		isNumber := token != "" && '0' <= token[0] && token[0] <= '9'
+		if IsOneOf(token, "nowait") || IsOneOf(previous, "wait") && isNumber {
+			return true
+		}
+	}
+	return false
 }
 
 func IsOneOf(token string, words ...string) bool {

@@ -2,6 +2,18 @@ package sqltext
 
 import "testing"
 
+func TestOnlyALockingClauseSetsALockTimeout(t *testing.T) {
+	for text, want := range map[string]bool{
+		"SELECT 1 FROM account FOR UPDATE NOWAIT":            true,
+		"select 1 from account for update wait 5":            true,
+		"UPDATE job SET wait = 5, mode = 'nowait' -- nowait": false,
+	} {
+		if HasOwnLockTimeout(text) != want {
+			t.Errorf("the result for %q is not %v", text, want)
+		}
+	}
+}
+
 func TestOnlyQueriesWithoutWritesOrLocksAreReads(t *testing.T) {
 	for _, text := range []string{
 		"SELECT * FROM `orders` WHERE `orders`.`deleted_at` IS NULL",

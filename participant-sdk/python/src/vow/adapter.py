@@ -77,7 +77,7 @@ class Loan:
     give_back: Callable[[bool], Any]  # called once, on any thread; after false, the connection must be closed
     notes: dict[str, Any]  # for Vow's use; a dictionary that lasts as long as the connection saves round trips
     dbapi_connection: Any = None  # the source of cursors, if the library wraps the driver's object
-    isolation: str | None = None  # such as "repeatable read", if the library and not the driver has that setting
+    isolation: str | None = None  # such as "repeatable read", if the application has chosen a level in its library
 
 
 class Adapter(ABC):
@@ -300,6 +300,7 @@ class Session:
         self._check_live()
         work = self._work
         self._check_caller()
+        work.inspect_sql(statement)
 
         try:
             preceding = self._savepoint.admit(self, is_write(statement), self.autocommit)

@@ -336,6 +336,14 @@ def _configured_isolation(dialect: Dialect) -> str | None:
     return level and level.replace("_", " ").upper()
 
 
+def _branch_isolation(dialect: Dialect) -> str | None:
+    """Returns the isolation level of the engine's branches."""
+    level = _configured_isolation(dialect)
+    if dialect.name != "postgresql" and level in (None, "AUTOCOMMIT"):
+        return "READ COMMITTED"
+    return level or dialect.default_isolation_level
+
+
 def _intercept_once(engine: Engine) -> None:
     if engine.dialect not in _intercepted:
         _intercepted.add(engine.dialect)
@@ -352,6 +360,8 @@ class _Interceptor:
 
         self._set_real_isolation = engine.dialect.set_isolation_level
         engine.dialect.set_isolation_level = self._set_isolation  # type: ignore[method-assign]
+        self._reset_real_isolation = engine.dialect.reset_isolation_level
+        engine.dialect.reset_isolation_level = self._reset_isolation  # type: ignore[method-assign]
 
     @property
     def _joined(self) -> EnlistedDatabase | None:
@@ -415,12 +425,17 @@ class _Interceptor:
             self._set_real_isolation(dbapi_connection, level)
             return
 
-        # The transaction has begun with the engine's level.
+        # The transaction has begun, so its level cannot change.
         dbapi_connection.autocommit = level == "AUTOCOMMIT"
-        if level not in ("AUTOCOMMIT", _configured_isolation(self._dialect) or self._dialect.default_isolation_level):
+        if level not in ("AUTOCOMMIT", _branch_isolation(self._dialect)):
             database = cast(EnlistedDatabase, _declared[self._dialect])
             message = f"cannot change the isolation level of {database.name} in a transaction"
             reject(misuse(message, "pass isolation_level to create_engine()"))
+
+    def _reset_isolation(self, dbapi_connection: Any) -> None:
+        # A session is never reused, and the engine's default may differ from the level of its branch.
+        if not isinstance(dbapi_connection, Session):
+            self._reset_real_isolation(dbapi_connection)
 
 
 def _adapter_of(engine: Engine) -> Adapter:
@@ -455,6 +470,8 @@ class _Adapter(Adapter):
             except BaseException:
                 pooled.invalidate()
                 raise
+        else:
+            loan.isolation = _branch_isolation(self._engine.dialect)
         return loan
 
     def _give_back(self, pooled: PoolProxiedConnection, is_reusable: bool) -> None:

@@ -1,6 +1,7 @@
 import asyncio
 import contextlib
 from concurrent import futures
+from unittest import mock
 
 from asgiref.sync import async_to_sync, sync_to_async
 from django.core.exceptions import SynchronousOnlyOperation
@@ -76,6 +77,21 @@ class BackendTest(TransactionTestCase):
         with client.transaction():
             transfer()
         self.assertEqual(balances(), [90, 110])
+
+    def test_transaction_is_read_committed_even_at_the_servers_level(self):
+        def insert():
+            Account.objects.create(id=3, balance=0)
+            connection.close()
+
+        # Without this option, Django itself selects READ COMMITTED on MySQL.
+        options = {"isolation_level": None} if connection.vendor == "mysql" else {}
+        self.addCleanup(connection.close)
+        connection.close()
+        with mock.patch.dict(connection.settings_dict["OPTIONS"], options), client.transaction():
+            self.assertEqual(balances(), [100, 100])
+            with futures.ThreadPoolExecutor() as threads:
+                threads.submit(insert).result()
+            self.assertEqual(balances(), [100, 100, 0])
 
     def test_transaction_borrows_the_connection_of_the_thread(self):
         before = session_id()

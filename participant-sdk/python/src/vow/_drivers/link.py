@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import math
 import os
+import re
 import socket
 import threading
 import time
@@ -68,6 +69,11 @@ class Rejection(Exception):
         return str(self.args[1])
 
 
+def search_unquoted(pattern: re.Pattern[str], quoted: re.Pattern[str], sql: str) -> re.Match[str] | None:
+    """Searches the SQL outside its literals and comments, which `quoted` matches."""
+    return pattern.search(sql) and pattern.search(quoted.sub(" ", sql))
+
+
 class Guard(Generic[C]):
     """The base class of a database transaction in which the application's statements run, one at a time."""
 
@@ -80,6 +86,9 @@ class Guard(Generic[C]):
     def guarded(self, statement: Callable[..., T], *arguments: object, **options: object) -> T:
         """Executes a statement of the application, unless the handle is revoked."""
         raise NotImplementedError
+
+    def inspect_sql(self, sql: object) -> None:
+        """Precedes a statement of the application, and raises Misuse if its SQL is unsafe in this transaction."""
 
     def fail(self, error: BaseException) -> None:
         """Fails the transaction, even if the application catches the error."""
@@ -318,6 +327,14 @@ class Link(ABC, Generic[C]):
     def is_aborted(self, error: BaseException) -> bool:
         """Returns true if the server has rejected a statement because an earlier one has failed the transaction."""
         return False
+
+    def must_retry(self, error: BaseException, sql: str) -> bool:
+        """Returns true if the server would let the transaction commit without the statement that failed transiently."""
+        return False
+
+    def find_session_lock(self, sql: str) -> str | None:
+        """Returns the function with which the SQL takes a lock that belongs to the connection, if it does."""
+        return None
 
     def waits_for_own_branch(self, control: Link[C], preparation: Preparation) -> bool:
         """Returns true if this connection waits for a lock of another prepared branch of the same transaction."""

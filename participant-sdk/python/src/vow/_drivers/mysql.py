@@ -12,7 +12,7 @@ from .._catalog import ERRORS
 from .._errors import Error, fail, misuse
 from .._messages import Message
 from .._names import Preparation
-from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, Result, SeataBranch
+from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, Result, SeataBranch, search_unquoted
 
 SERVER_GONE = 2006
 _BAD_NULL = 1048
@@ -37,6 +37,8 @@ _CHANGED_SETTINGS = ("autocommit", "innodb_lock_wait_timeout", "lock_wait_timeou
 _LOCKING_READ = re.compile(
     r"\b(for\s+share|in\s+share\s+mode)\b|^\s*(set(?!\s+statement)|do)\b.*\bselect\b", re.I | re.S
 )
+_OWN_LOCK_TIMEOUT = re.compile(r"\b(nowait|wait\s+\d+)\b", re.I)
+_SESSION_LOCK = re.compile(r"\b(get_lock)\s*\(", re.I)
 _QUOTED = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|`[^`]*`|(?:--\s|#)[^\n]*|/\*(?!M?!).*?\*/""", re.S)
 _ASCII = "CHARACTER SET ascii COLLATE ascii_bin NOT NULL"
 _TABLES = {
@@ -207,6 +209,16 @@ class MySQLLink(Link[C]):
             return "lock_timeout"
         return _FAULTS.get(key, "conflict")
 
+    def must_retry(self, error: BaseException, sql: str) -> bool:
+        # MariaDB reports NOWAIT and WAIT as a timeout too, but the application has requested that one.
+        if self.classify(error) == "lock_timeout":
+            return not search_unquoted(_OWN_LOCK_TIMEOUT, _QUOTED, sql)
+        return self.classify(error) not in (None, "lost")
+
+    def find_session_lock(self, sql: str) -> str | None:
+        call = search_unquoted(_SESSION_LOCK, _QUOTED, sql)
+        return call[1] if call else None
+
     def is_application_error(self, error: BaseException) -> bool:
         return _number(error) in _APPLICATION_ERRORS
 
@@ -289,6 +301,11 @@ class MySQLLink(Link[C]):
     def begin(self, preparation: Preparation, time_left: float) -> None:
         if self.without_xa:  # the address may lead to another server than at startup
             raise fail("xa_unsupported", self._database, self.without_xa)
+
+        # Override the level of a borrowed connection for this transaction alone. At the server's default, all of its
+        # sessions would read the snapshot of the first, even after they have taken a lock.
+        if not self._is_owned:
+            self._send("XA START", f"SET TRANSACTION ISOLATION LEVEL {self.options.isolation or 'READ COMMITTED'}")
         self._send("XA START", f"XA START {_xa(preparation)}")
 
     def prepare(self, preparation: Preparation, table: str, key: str) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import math
+import re
 from abc import abstractmethod
 from collections.abc import Sequence
 from typing import Any
@@ -11,7 +12,7 @@ from typing import Any
 from .._errors import Error, fail
 from .._messages import Message
 from .._names import Preparation
-from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, SeataBranch
+from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, SeataBranch, search_unquoted
 
 _CANCELLED_WAIT = "SyncRepWaitForLSN"  # the source of the notice about a cancelled wait for the standbys
 CONNECTION_FAILURE = "08006"
@@ -39,6 +40,8 @@ _WAITS_FOR_OWN_BRANCH = """with locks as materialized (select * from pg_catalog.
     and (w.pid = {pid} or w.pid in (
       select head.pid from locks own join locks head using (locktype, database, relation, page, tuple)
       where own.pid = {pid} and not own.granted and head.granted))"""
+_SESSION_LOCK = re.compile(r"\b(pg_(?:try_)?advisory_lock(?:_shared)?)\s*\(", re.I)
+_QUOTED = re.compile(r"""\b[Ee]'(?:[^'\\]|\\.|'')*'|'[^']*'|"[^"]*"|--[^\n]*|/\*.*?\*/""", re.S)
 # Connection exceptions, terminated sessions, an unknown completion, and the timeout of an idle transaction.
 _LOST = ("08", "57P", "40003", "25P03")
 _FEATURE_NOT_SUPPORTED = "0A000"
@@ -242,6 +245,10 @@ class PostgresLink(Link[C]):
 
     def is_aborted(self, error: BaseException) -> bool:
         return _state(error) == _IN_FAILED_TRANSACTION
+
+    def find_session_lock(self, sql: str) -> str | None:
+        call = search_unquoted(_SESSION_LOCK, _QUOTED, sql)
+        return call[1] if call else None
 
     def _is_retryable(self, error: Exception) -> bool:
         # The classes: insufficient resources, operator intervention, and system error.

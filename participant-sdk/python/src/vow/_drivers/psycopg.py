@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import functools
+from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
 import psycopg
@@ -16,7 +17,27 @@ from .postgres import PostgresLink
 P = TypeVar("P", psycopg.Connection[Any], psycopg.AsyncConnection[Any])
 
 
+@functools.cache
+def _inspecting(cursor_class: type[Any]) -> type[Any]:
+    """Returns a subclass that shows its SQL to the guard, because the connection never sees that."""
+
+    def override(name: str) -> Callable[..., Any]:
+        def method(cursor: Any, query: object, *arguments: Any, **options: Any) -> Any:
+            cursor.connection._guard.inspect_sql(query)
+            return getattr(cursor_class, name)(cursor, query, *arguments, **options)
+
+        return method
+
+    methods = {name: override(name) for name in ("execute", "executemany", "stream")}
+    return type(cursor_class.__name__, (cursor_class,), {"__slots__": (), **methods})
+
+
 class _Handle(Handle, psycopg.Connection[Any]):
+    def cursor(self, *arguments: Any, **options: Any) -> Any:
+        cursor = super().cursor(*arguments, **options)
+        cursor.__class__ = _inspecting(cursor.__class__)
+        return cursor
+
     def wait(self, *arguments: Any, **options: Any) -> Any:
         return self._guard.guarded(super().wait, *arguments, **options)
 

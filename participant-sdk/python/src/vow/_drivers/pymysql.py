@@ -12,8 +12,9 @@ from .mysql import SERVER_GONE, MySQLLink
 
 
 class _Handle(Handle, pymysql.Connection):  # type: ignore[misc]
-    def query(self, *arguments: Any, **options: Any) -> Any:
-        return self._guard.guarded(super().query, *arguments, **options)
+    def query(self, sql: Any, unbuffered: bool = False) -> Any:
+        self._guard.inspect_sql(sql)
+        return self._guard.guarded(super().query, sql, unbuffered)
 
     def _execute_command(self, *arguments: Any) -> Any:
         return self._guard.guarded(super()._execute_command, *arguments)  # type: ignore[misc]

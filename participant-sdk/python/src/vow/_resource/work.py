@@ -40,6 +40,15 @@ def begin_failure(resource: str, error: BaseException) -> Exception:
     return error if isinstance(error, Exception) else fail("transient", resource, "the begin was cancelled")
 
 
+def _text_of(sql: Any, connection: object) -> str:
+    """Returns the text of a statement in any form that a driver accepts, or nothing if the form is unknown."""
+    if hasattr(sql, "as_string"):  # composed with the module sql of psycopg or psycopg2
+        sql = sql.as_string(connection)
+    if isinstance(sql, bytes | bytearray):
+        return sql.decode(errors="replace")
+    return sql if isinstance(sql, str) else ""
+
+
 class Work(Guard[C]):
     """The base class of an xa branch and a local transaction."""
 
@@ -63,6 +72,8 @@ class Work(Guard[C]):
         self._has_link = False
         self._is_interrupted = False
         self._transient: Error | None = None
+        self._retry_cause: Error | None = None  # a transient error that has prevented the commit
+        self._sql = ""  # of the application's latest statement
 
     def _new_savepoint(self) -> Savepoint:
         return Savepoint(self.connector.name, self.connector.link_type.MOVE_SAVEPOINT)
@@ -128,6 +139,16 @@ class Work(Guard[C]):
             finally:
                 self.link.busy_since = math.inf
 
+    def inspect_sql(self, sql: object) -> None:
+        with self._mutex:
+            self._check_usable()
+            self._sql = _text_of(sql, self.link.connection)
+
+            if function := self.link.find_session_lock(self._sql):
+                error = fail("session_lock", function, self.connector.name)
+                self.fail(error)
+                raise error
+
     def _watch_statement(self) -> None:
         """Runs before each statement of the application."""
 
@@ -135,10 +156,21 @@ class Work(Guard[C]):
         """Records a transient error, which the application may hide, or raises a more specific one."""
         if self.link.timed_out:
             self._check_deadline()
-        if transient := self.connector.as_transient((self.enclosing or self.connector).name, error):
-            self._transient = self._transient or transient
-            if self.enclosing:
-                self.enclosing.record_transient(transient)
+
+        transient = self.connector.as_transient((self.enclosing or self.connector).name, error)
+        if not transient:
+            # After a deadlock, the server rejects statements with errors that would not be retried.
+            if self._retry_cause and isinstance(self.connector.unwrap(error), self.link.DRIVER_ERROR):
+                raise self._retry_cause
+            return
+
+        self._transient = self._transient or transient
+        if self.enclosing:
+            self.enclosing.record_transient(transient)
+
+        if self.link.must_retry(self.connector.unwrap(error), self._sql):
+            self._retry_cause = transient
+            self.fail(transient)
 
     def _check_usable(self) -> None:
         if self.is_revoked or self._is_interrupted:

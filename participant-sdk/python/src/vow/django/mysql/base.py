@@ -2,6 +2,7 @@
 
 from django.db.backends.mysql import base, creation
 
+from ...adapter import Loan
 from .._backend import Creation, Wrapper
 
 
@@ -12,3 +13,8 @@ class DatabaseCreation(Creation, creation.DatabaseCreation):  # type: ignore[mis
 class DatabaseWrapper(Wrapper, base.DatabaseWrapper):  # type: ignore[misc]
     creation_class = DatabaseCreation
     vow_driver = base.Database.__name__.lower()  # PyMySQL can replace MySQLdb
+
+    def lend(self) -> Loan:
+        loan = super().lend()
+        loan.isolation = self.isolation_level  # of OPTIONS
+        return loan
