@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	gorm1 "github.com/jinzhu/gorm"
 	"gorm.io/driver/mysql"
 	"gorm.io/driver/postgres"
 	"gorm.io/gorm"
@@ -121,6 +122,53 @@ func TestGORMWithoutAContextCannotWrite(t *testing.T) {
 			return s.Create(newOrder("a")).Error
 		}), "VOW-5070")
 		s.expectOrders(t)
+	})
+}
+
+// GORM 1 passes a context only to BeginTx.
+func TestGORM1JoinsThroughBeginTx(t *testing.T) {
+	forEachShop(t, func(t *testing.T, s shop) {
+		db := vow.Must(gorm1.Open(s.Dialector.Name(), vow.Must(s.DB.DB()))).LogMode(false)
+		place := func(ctx context.Context) error {
+			tx := db.BeginTx(ctx, nil)
+			defer tx.RollbackUnlessCommitted()
+			if err := tx.Create(newOrder("a")).Error; err != nil {
+				return err
+			}
+			return tx.Commit().Error
+		}
+
+		err := s.client.Run(background, "forget", func(context.Context) error { return db.Create(newOrder("a")).Error })
+		expectText(t, expectCode(t, err, "VOW-5070").Remedy, "GORM 1")
+
+		expectError(t, s.client.Run(background, "declined", func(ctx context.Context) error {
+			expectError(t, place(ctx), nil)
+			return errDeclined
+		}), errDeclined)
+		s.expectOrders(t)
+
+		expectError(t, s.client.Run(background, "accepted", place), nil)
+		s.expectOrders(t, "a")
+	})
+}
+
+func TestGORMReadsWhatOthersHaveCommittedSinceItsFirstRead(t *testing.T) {
+	forEachShop(t, func(t *testing.T, s shop) {
+		var before, after int64
+		expectError(t, s.client.Run(background, "count", func(ctx context.Context) error {
+			return errors.Join(
+				s.WithContext(ctx).Model(&Order{}).Count(&before).Error,
+				s.WithContext(outside).Create(newOrder("a")).Error,
+				s.WithContext(ctx).Transaction(func(tx *gorm.DB) error { return tx.Model(&Order{}).Count(&after).Error }),
+			)
+		}), nil)
+		expect(t, "the counts", [2]int64{before, after}, [2]int64{0, 1})
+
+		if s.Dialector.Name() == "mysql" {
+			var level string
+			expectError(t, s.WithContext(outside).Raw("SELECT @@transaction_isolation").Scan(&level).Error, nil)
+			expect(t, "the level outside transactions", level, "REPEATABLE-READ")
+		}
 	})
 }
 

@@ -194,7 +194,7 @@ var (
 		"commit the session before the function or handler returns; its writes take effect with the transaction")
 	UnmarkedContext = define(5070, ErrMisuse, permanent, RolledBack,
 		"cannot write to %v: the statement's context belongs to neither a request nor a transaction",
-		"pass the request's context, as in db.WithContext(ctx) or ExecContext; in jobs, migrations and tests, use vow.WithoutTransaction")
+		"pass the request's context, as in db.WithContext(ctx) or ExecContext, or in GORM 1 with db.BeginTx(ctx, nil); in jobs, migrations and tests, use vow.WithoutTransaction")
 	BodyTooLarge = define(5071, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v' in a transaction: a body exceeds the buffer of %v bytes",
 		"serve large or streaming bodies outside transactions, or raise ServeOptions.MaxBody")
