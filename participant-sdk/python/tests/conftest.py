@@ -1,10 +1,12 @@
 import contextlib
+import functools
 import itertools
 import os
 import signal
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
+import httpx2
 import pytest
 import web
 from servers import SERVICE, Cluster, Mariadb, Mysql, Postgres, Sandbox
@@ -18,6 +20,13 @@ from vow.sqlite import SQLite
 _numbers = itertools.count()
 ACCOUNTS = "create table account (id int primary key, balance int); insert into account values (1, 100), (2, 100)"
 CREDIT = "update account set balance = balance + 10 where id = 1"
+HTTP_CLIENTS = {
+    "httpx": web.http_client,
+    "async": web.AsyncClient,
+    "httpx2": functools.partial(web.http_client, library=httpx2),
+    "async2": functools.partial(web.AsyncClient, library=httpx2),
+    "requests": vow.requests.Session,
+}
 
 
 class Bank:
@@ -78,9 +87,9 @@ def web_servers():
         yield servers
 
 
-@pytest.fixture(params=[web.http_client, web.AsyncClient, vow.requests.Session], ids=["httpx", "async", "requests"])
+@pytest.fixture(params=HTTP_CLIENTS)
 def new_client(request):
-    return request.param
+    return HTTP_CLIENTS[request.param]
 
 
 @pytest.fixture

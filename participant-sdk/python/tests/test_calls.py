@@ -8,9 +8,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import httpx
+import httpx2
 import pytest
 from processes import free_port
-from web import TOKEN, Site, http_client
+from web import TOKEN, TRANSPORTS, Site, http_client
 
 import vow
 from vow._propagation.outgoing import Hosts
@@ -58,6 +59,15 @@ def test_hosts_and_modes(bank, url, new_client):
 
     with pytest.raises(vow.Misuse, match="VOW-5065"):
         post(new_client(hosts=["127.0.0.1"], mode="mandatory"), url)
+
+
+@pytest.mark.parametrize(("library", "other"), [(httpx2, httpx), (httpx, httpx2)])
+def test_transport_of_the_other_library_is_rejected(url, library, other):
+    remedy = rf"import the transport from vow\.{library.__name__}\b"
+    with pytest.raises(vow.Misuse, match=remedy):
+        library.Client(transport=TRANSPORTS[other].Transport()).post(url)
+    with pytest.raises(vow.Misuse, match=remedy):
+        asyncio.run(library.AsyncClient(transport=TRANSPORTS[other].AsyncTransport()).post(url))
 
 
 def test_unreachable_service_is_retried_although_the_error_is_caught(bank, new_client):

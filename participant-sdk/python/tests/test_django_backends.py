@@ -1,4 +1,4 @@
-"""Runs ledger/checks.py with Django's test runner, which also creates, migrates and drops a test database."""
+"""Runs the tests in ledger with Django's test runner, which also creates, migrates and drops a test database."""
 
 import json
 import os
@@ -11,7 +11,7 @@ import pytest
 OTHER_DRIVERS = [] if os.environ.get("VOW_QUICK") else ["pool", "psycopg2", "mysqlclient"]
 
 
-@pytest.mark.parametrize("driver", ["psycopg", *OTHER_DRIVERS])
+@pytest.mark.parametrize("driver", ["psycopg", "tenants", *OTHER_DRIVERS])
 def test_backend(request, node, driver):
     server = request.getfixturevalue("mysql" if driver == "mysqlclient" else "postgres")
     name = f"ledger_{driver}"
@@ -32,7 +32,8 @@ def test_backend(request, node, driver):
         "VOW_ENDPOINTS": node.address("http.listen"),
     }
 
-    command = [sys.executable, "-B", "-m", "django", "test", "ledger.checks", "--settings=ledger.settings", "--noinput"]
+    module, count = ("ledger.tenants", 3) if driver == "tenants" else ("ledger.checks", 27)
+    command = [sys.executable, "-B", "-m", "django", "test", module, "--settings=ledger.settings", "--noinput"]
     result = subprocess.run(command, cwd=Path(__file__).parent, env=environment, capture_output=True, timeout=180)
     assert result.returncode == 0, result.stderr.decode()
-    assert b"Ran 25 tests" in result.stderr
+    assert f"Ran {count} tests" in result.stderr.decode()

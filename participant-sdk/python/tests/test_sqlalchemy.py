@@ -803,6 +803,27 @@ def test_pool_that_shares_a_connection_is_rejected():
         enlist(vow.Client(), "static", create_engine("postgresql+psycopg://", poolclass=StaticPool))
 
 
+def test_second_engine_for_a_database_is_rejected():
+    client = vow.Client()
+    enlist(client, "orders", create_engine("postgresql+psycopg:///orders"))
+    with pytest.raises(vow.Misuse, match=r"two engines cannot share.*execution_options"):
+        enlist(client, "orders", create_async_engine("postgresql+asyncpg:///orders"))
+
+
+@drivers("postgresql+psycopg")
+def test_session_that_routes_reads_to_a_replica(shop):
+    replica = shop.create_engine()  # like a replica, it lacks the uncommitted writes
+
+    def read_after_write(route):
+        shop.add(1, 10)
+        with Session(route()) as session:
+            return session.get(Account, 1).balance
+
+    with pytest.raises(vow.Misuse, match=r"VOW-5067.*replica.*vow.in_transaction"):
+        shop.run(lambda: read_after_write(lambda: replica))
+    assert shop.run(lambda: read_after_write(lambda: shop.engine if vow.in_transaction() else replica)) == 110
+
+
 def test_unsupported_driver_is_rejected():
     with pytest.raises(vow.Misuse, match=r"sqlite\+pysqlite.*use psycopg"):
         enlist(vow.Client(), "file", create_engine("sqlite://"))

@@ -12,6 +12,7 @@ import django
 import fastapi
 import flask
 import httpx
+import httpx2
 import uvicorn
 from django.conf import settings
 from django.core.handlers.asgi import ASGIHandler
@@ -23,28 +24,32 @@ from fastapi.responses import StreamingResponse
 from processes import free_port, wait_until
 
 import vow
+import vow.httpx
+import vow.httpx2
 from vow import asgi, wsgi
-from vow.httpx import AsyncTransport, Transport
 
 FRAMEWORKS = ["fastapi", "flask", "django-wsgi", "django-asgi"]
 TOKEN = {"X-Token": "secret"}
 TRUSTED = vow.trust_header("X-Token", "secret")
+TRANSPORTS = {httpx: vow.httpx, httpx2: vow.httpx2}
 
 
-def http_client(hosts=("127.0.0.1",), **options):
-    transport = Transport(hosts, factory=lambda: httpx.HTTPTransport(verify=False), **options)
-    return httpx.Client(transport=transport, headers=TOKEN, timeout=60)
+def http_client(hosts=("127.0.0.1",), library=httpx, **options):
+    transport = TRANSPORTS[library].Transport(hosts, factory=lambda: library.HTTPTransport(verify=False), **options)
+    return library.Client(transport=transport, headers=TOKEN, timeout=60)
 
 
 class AsyncClient:
     """Sends each request from a new event loop."""
 
-    def __init__(self, **options):
-        self._options = {"factory": lambda: httpx.AsyncHTTPTransport(verify=False), **options}
+    def __init__(self, library=httpx, **options):
+        self._library = library
+        self._options = {"factory": lambda: library.AsyncHTTPTransport(verify=False), **options}
 
     def post(self, url, **arguments):
         async def send():
-            async with httpx.AsyncClient(transport=AsyncTransport(**self._options), timeout=60) as http:
+            transport = TRANSPORTS[self._library].AsyncTransport(**self._options)
+            async with self._library.AsyncClient(transport=transport, timeout=60) as http:
                 return await http.post(url, **arguments)
 
         return asyncio.run(send())

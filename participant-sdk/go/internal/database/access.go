@@ -72,6 +72,9 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 	if err := sqltext.CheckJoinable(statement, a.DB.Name, a.DB.Dialect.Text().SessionLocks); err != nil {
 		return PreventCommit(ctx, a.Fail(err))
 	}
+	if err := a.checkHookInputs(ctx, tx); err != nil {
+		return PreventCommit(ctx, a.Fail(err))
+	}
 	if a.snapshot != nil && a.DB.Dialect == dialect.MySQL && sqltext.IsLockingRead(statement) {
 		err := errs.BadOptions.With("a locking read of "+a.DB.Name+" would bypass the snapshot",
 			"remove FOR SHARE or LOCK IN SHARE MODE; instead of SET with a subquery, use SELECT INTO")

@@ -53,7 +53,8 @@ func (db *DB) take(ctx context.Context, pool adapter.Pool) (*sqlconn.Conn, error
 	waiting, cancel := context.WithTimeout(ctx, poolTimeout)
 	defer cancel()
 
-	native, err := pool.Acquire(waiting)
+	hooks := &hookContext{Context: waiting}
+	native, err := pool.Acquire(hooks)
 	if err == context.DeadlineExceeded && ctx.Err() == nil {
 		return nil, db.Dialect.PoolExhausted(db.MaxConns, poolTimeout)
 	}
@@ -70,6 +71,7 @@ func (db *DB) take(ctx context.Context, pool adapter.Pool) (*sqlconn.Conn, error
 		IsControl:   db.Pools.isControl(pool),
 		IsRemote:    db.Server != nil,
 		LockTimeout: db.LockTimeout,
+		HookInputs:  hooks.recorded(),
 		OnRelease:   func(c *sqlconn.Conn) { db.inUse.Delete(c) },
 	})
 	db.inUse.Store(c, db.generation.Load())

@@ -186,6 +186,9 @@ var (
 	EarlierSession = define(5068, ErrMisuse, permanent, RolledBack,
 		"cannot use a database session of %v that began before the transaction",
 		"begin the session inside the transaction, or end its work before the transaction begins")
+	PoolHook = define(5068, ErrMisuse, permanent, RolledBack,
+		"cannot use %v for another tenant or with other settings: a hook of the pool has configured the transaction's only connection for an earlier caller",
+		"select one tenant before the transaction begins; or replace the hook with SET LOCAL at the start of each database session")
 	SessionIsolation = define(5068, ErrMisuse, permanent, RolledBack,
 		"cannot begin a database session of %v at the isolation level %v: the transaction runs at %v",
 		"set DBOptions.Isolation to the stricter level; in a saga step or a TCC callback, lock the rows instead")

@@ -38,8 +38,12 @@ type Options struct {
 	IsControl   bool          // it never runs application work
 	IsRemote    bool          // it leads to a server, which can freeze
 	LockTimeout time.Duration // of the application's work
+	HookInputs  []HookInput
 	OnRelease   func(*Conn)
 }
+
+// HookInput is a value that the pool has read from the context with which the connection was taken.
+type HookInput struct{ Key, Value any }
 
 // Conn is one use of an adapter's connection, from its pool and back. It adds the deadlines.
 type Conn struct {

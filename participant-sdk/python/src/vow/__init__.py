@@ -1,7 +1,7 @@
 """Distributed transactions, sagas and locks with the Vow coordinator.
 
 The databases and frameworks have their own modules: vow.postgres, vow.mysql, vow.sqlite, vow.sqlalchemy, vow.asgi,
-vow.wsgi, vow.django, vow.httpx and vow.requests.
+vow.wsgi, vow.django, vow.httpx, vow.httpx2 and vow.requests.
 """
 
 from ._ambient import ContextExecutor, without_transaction
@@ -26,7 +26,7 @@ from ._snapshot.reader import Reader
 from ._snapshot.scope import Snapshot
 from ._steps import idempotency_key
 from ._transaction.call import Call, expect, seata_calls
-from ._transaction.context import after_commit, current
+from ._transaction.context import after_commit, current, in_transaction
 from ._transaction.interface import Options, Transaction
 
 __all__ = [
@@ -58,6 +58,7 @@ __all__ = [
     "current",
     "expect",
     "idempotency_key",
+    "in_transaction",
     "route",
     "seata_calls",
     "trust_header",

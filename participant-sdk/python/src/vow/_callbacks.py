@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import contextvars
 import inspect
 from collections.abc import Awaitable, Callable
@@ -12,15 +13,19 @@ from ._threads import log
 
 _scheduled: set[object] = set()  # an event loop holds its tasks only weakly
 
+# Each function captures state that a library keeps for each thread. Its result applies that state to another thread.
+thread_states: list[Callable[[], contextlib.AbstractContextManager[object]]] = []
+
 
 class Callback:
-    """A function or coroutine function, with the context variables and the event loop of its registration."""
+    """A function or coroutine function, with the context variables, thread state and event loop of its registration."""
 
     def __init__(self, function: Callable[[], object], loop: asyncio.AbstractEventLoop | None = None) -> None:
         self._function = function
         self._loop = asyncio._get_running_loop() or loop
         with without_transaction():
             self._context = contextvars.copy_context()
+            self._states = [capture() for capture in thread_states]
 
     def run(self) -> None:
         """Calls the function. A coroutine continues on its event loop after this method has returned."""
@@ -44,10 +49,16 @@ class Callback:
 
     def _call(self) -> object:
         try:
-            return self._context.run(self._function)
+            return self._context.run(self._call_with_states)
         except Exception:
             log.exception("an after_commit callback failed")
             return None
+
+    def _call_with_states(self) -> object:
+        with contextlib.ExitStack() as stack:
+            for state in self._states:
+                stack.enter_context(state)
+            return self._function()
 
     async def _await(self, result: Awaitable[object]) -> None:
         try:

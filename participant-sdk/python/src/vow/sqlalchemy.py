@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 from sqlalchemy import Connection, Dialect, Engine, event, exc, inspect, orm, util
 from sqlalchemy.pool import NullPool, Pool, PoolProxiedConnection, SingletonThreadPool, StaticPool
 
+from ._checkout import Setup, setup_of
 from ._client import Client
 from ._errors import fail, misuse
 from ._messages import Headers, Key, Payload
@@ -60,6 +61,9 @@ _intercepted: weakref.WeakSet[Dialect] = weakref.WeakSet()
 # The sessions of Vow on which each outermost transaction of the ORM has called publish() or once().
 _publishers: weakref.WeakKeyDictionary[orm.SessionTransaction, set[Session]] = weakref.WeakKeyDictionary()
 
+# The `info` of each borrowed connection, and the statements of its `checkout` listeners, by the connection's id().
+_checkouts: dict[int, tuple[dict[str, Any], Setup]] = {}
+
 
 def enlist(
     client: Client,
@@ -79,6 +83,14 @@ def enlist(
     which Vow uses only the way to connect.
     """
     engine = _undeclared(engine)
+    if name in client.registry.databases:
+        message = f"cannot enlist {name} twice: the connections of two engines cannot share a database transaction"
+        remedy = (
+            "use one engine, and engine.execution_options() for its variants; or enlist this one under another name, "
+            "if no transaction uses the same rows through both"
+        )
+        raise misuse(message, remedy)
+
     if isinstance(engine.pool, StaticPool | SingletonThreadPool) and engine.dialect.name != "sqlite":
         message = f"cannot enlist {name}: with {type(engine.pool).__name__}, other work could commit a transaction"
         raise misuse(message, "use the default pool, or NullPool")
@@ -253,7 +265,10 @@ def _check_in_snapshot(snapshot: Snapshot, context: Any) -> None:
 
 def _check_in_transaction(context: Any) -> None:
     if context.dialect not in _declared:
-        remedy = "pass the engine to vow.sqlalchemy.enlist(), or to exempt() if it may commit separately"
+        remedy = (
+            "if it is a replica, use the primary while vow.in_transaction() is true; otherwise pass the engine to "
+            "vow.sqlalchemy.enlist(), or to exempt() if it may commit separately"
+        )
         reject_unenlisted(repr(context.engine.url), remedy)
     if database := _declared[context.dialect]:
         database.reject_earlier_session()
@@ -380,7 +395,7 @@ class _Interceptor:
 
         def connect_or_join() -> PoolProxiedConnection:
             if self._joined or self._reading:
-                return self._join()
+                return self._join(pool)
 
             # Refer to the connection weakly, so that an abandoned one still returns to the pool immediately.
             connection: Any = connect()
@@ -403,12 +418,33 @@ class _Interceptor:
             return database.session(autocommit=_configured_isolation(self._dialect) == "AUTOCOMMIT")
         return SnapshotSession(cast(Reading[Any], self._reading))
 
-    def _join(self) -> PoolProxiedConnection:
+    def _join(self, pool: Pool) -> PoolProxiedConnection:
         connection = self._sessions.connect()
         session: Any = connection.dbapi_connection
         session.rollback = session.close  # SQLAlchemy also rolls back when it closes; see _withdraw_messages()
         session.cursor = functools.partial(self._client_side_cursor, session)
+
+        try:
+            self._check_setup(pool, session)
+        except BaseException:
+            connection.close()
+            raise
         return connection
+
+    def _check_setup(self, pool: Pool, session: Session | SnapshotSession) -> None:
+        """Rejects a session for which the pool's listeners would configure the shared connection differently."""
+        checkout = _checkouts.get(id(session.dbapi_connection))
+        if checkout is None:  # the transaction has ended, so the session's statements fail
+            return
+
+        info, setup = checkout
+        if setup_of(pool, info) == setup:
+            return
+
+        if database := self._joined:
+            reject(fail("pool_hook", database.name))
+        remedy = "the pool's checkout listeners would now run other statements; select the tenant before the block"
+        cast(Snapshot, current_snapshot()).reject_read("another tenant's settings", remedy)
 
     def _client_side_cursor(self, session: Any, *arguments: Any, **options: Any) -> Cursor:
         """Drops the arguments with which the dialects request a cursor that would occupy the shared connection."""
@@ -472,9 +508,13 @@ class _Adapter(Adapter):
                 raise
         else:
             loan.isolation = _branch_isolation(self._engine.dialect)
+
+        info = dict(pooled.info)
+        _checkouts[id(connection)] = (info, setup_of(self._engine.pool, info))
         return loan
 
     def _give_back(self, pooled: PoolProxiedConnection, is_reusable: bool) -> None:
+        _checkouts.pop(id(pooled.dbapi_connection), None)
         if is_reusable:
             pooled.close()
         else:

@@ -45,6 +45,14 @@ def rolled_back():
         raise KeyError
 
 
+class ReplicaRouter:
+    def __init__(self, alias):
+        self.alias = alias
+
+    def db_for_read(self, model, **hints):
+        return self.alias
+
+
 class OrdinaryTest(TestCase):
     def test_needs_no_transaction(self):
         Account.objects.create(id=1, balance=5)
@@ -154,6 +162,32 @@ class BackendTest(TransactionTestCase):
 
         counts = [Account.objects.using(alias).count() for alias in ("other", "audit")]
         self.assertEqual((balances(), counts), ([100, 100], [0, 1]))
+
+    def test_routed_reads_use_the_primary_in_a_transaction(self):
+        self.addCleanup(connections["replica"].close)  # PostgreSQL cannot drop a database that is in use
+        with override_settings(DATABASE_ROUTERS=[ReplicaRouter("replica")]):
+            with client.transaction():
+                add(1, 10)
+                self.assertEqual(balances(), [110, 100])
+                self.assertEqual(Account.objects.using("replica").get(id=1).balance, 100)
+            self.assertEqual(Account.objects.all().db, "replica")
+
+        with override_settings(DATABASE_ROUTERS=[ReplicaRouter("audit")]), client.transaction():
+            self.assertEqual(balances(), [])
+
+    def test_durable_block_is_rejected(self):
+        with self.assertRaisesRegex(vow.Misuse, "durable"), client.transaction():
+            add(1, 10)
+            with contextlib.suppress(vow.Misuse), transaction.atomic(durable=True):
+                add(2, 10)
+
+        with rolled_back():
+            add(1, 10)
+            with vow.without_transaction(), transaction.atomic(durable=True):
+                add(2, 1)
+            with transaction.atomic("audit", durable=True):
+                Account.objects.using("audit").create(id=1, balance=1)
+        self.assertEqual((balances(), Account.objects.using("audit").count()), ([100, 101], 1))
 
     def test_atomic_block_around_the_transaction_is_rejected(self):
         with transaction.atomic(), self.assertRaisesRegex(vow.Misuse, "VOW-5068"), client.transaction():
@@ -290,11 +324,6 @@ class BackendTest(TransactionTestCase):
         self.assertEqual((states, committed, balances()), (["compensated", "completed"], [1], [89, 110]))
 
 
-class ReplicaRouter:
-    def db_for_read(self, model, **hints):
-        return "other"
-
-
 class SnapshotTest(TransactionTestCase):
     databases = "__all__"
 
@@ -396,7 +425,7 @@ class SnapshotTest(TransactionTestCase):
             self.assert_block_fails("create cursors inside", lambda: cursor.execute("select 1"))
 
         self.assert_block_fails("add its vow.django.Reader", lambda: connections["other"].cursor().callproc("now"))
-        with override_settings(DATABASE_ROUTERS=[ReplicaRouter()]):
+        with override_settings(DATABASE_ROUTERS=[ReplicaRouter("other")]):
             self.assert_block_fails("add its vow.django.Reader", balances)
 
         with self.snapshot():

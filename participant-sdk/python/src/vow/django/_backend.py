@@ -13,14 +13,18 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from django.db import router, transaction
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.backends.base.creation import BaseDatabaseCreation
 from django.utils.asyncio import async_unsafe
 
 from .._ambient import without_transaction
+from .._callbacks import thread_states
 from .._errors import misuse
 from ..adapter import Loan, Session, in_transaction, reject
 from ._databases import close_database, database
+from ._replicas import db_for_read
+from ._tenants import capture_tenants, forget_search_path
 
 _ATOMIC_REMEDY = "end the atomic block first; with ATOMIC_REQUESTS, mark the view with @transaction.non_atomic_requests"
 _ASYNC_MESSAGE = "You cannot call this from an async context - await apublish() or aonce()."
@@ -93,6 +97,7 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
             database(self.alias).reject_earlier_session()
         self._session = database(self.alias).session(autocommit=True)
         self.autocommit = True
+        forget_search_path(self)  # the transaction may have another connection
         return self._session
 
     @async_unsafe(_ASYNC_MESSAGE)  # type: ignore[untyped-decorator]
@@ -114,6 +119,7 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
             reject(misuse("cannot query outside a transaction in one of its atomic blocks", _ATOMIC_REMEDY))
         self._session = None
         self.autocommit = True
+        forget_search_path(self)  # a rollback has reverted it, or the wrapper gets another connection
 
     def lend(self) -> Loan:
         """Takes the connection out of the wrapper."""
@@ -189,3 +195,20 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
         if in_transaction():
             func = functools.partial(self._join().after_commit, func)
         super().on_commit(func, robust)
+
+
+def _enter_atomic(block: Any) -> Any:
+    """Rejects a durable block in a transaction, as Django does in another atomic block."""
+    if block.durable and in_transaction() and isinstance(transaction.get_connection(block.using), Wrapper):
+        message = "cannot begin atomic(durable=True) in a transaction, whose rollback would undo the block"
+        remedy = "remove durable=True, or run the block in vow.without_transaction() so that it commits alone"
+        reject(misuse(message, remedy))
+    return _enter_any_atomic(block)
+
+
+# Django's backends have no hooks for these, so change Django itself, but only in a process that uses Vow's backends.
+_enter_any_atomic = transaction.Atomic.__enter__
+transaction.Atomic.__enter__ = _enter_atomic
+router.db_for_read = functools.partial(db_for_read, router.db_for_read)
+
+thread_states.append(capture_tenants)

@@ -164,7 +164,10 @@ def _check_wrapper(wrapper: Any) -> None:
             snapshot.reject_read(database, "add its vow.django.Reader, or use it in vow.without_transaction()")
 
     if not hasattr(wrapper, "vow_driver") and not wrapper.settings_dict.get("VOW_EXEMPT") and in_transaction():
-        remedy = "use the ENGINE vow.django.postgresql or vow.django.mysql, or VOW_EXEMPT if it may commit alone"
+        remedy = (
+            "if it is a replica, use the primary while vow.in_transaction() is true; otherwise use the ENGINE "
+            "vow.django.postgresql or vow.django.mysql, or VOW_EXEMPT if it may commit alone"
+        )
         reject_unenlisted(f"DATABASES['{wrapper.alias}']", remedy)
 
 

@@ -1,0 +1,138 @@
+"""The transports for httpx and httpx2, which have the same interface but reject each other's objects."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, ClassVar, Generic, TypeVar
+
+from .._errors import misuse
+from .._threads import new_lock
+from .._transaction.context import essential
+from .outgoing import Caller, Outgoing, StickyPools, TransportMode
+
+T = TypeVar("T")  # the library's base class of transports
+_TIMEOUTS = ("connect", "read", "write", "pool")
+
+
+def _check_library(library: Any, request: object) -> None:
+    if not isinstance(request, library.Request):
+        other = type(request).__module__.partition(".")[0]
+        message = f"cannot use a transport of vow.{library.__name__} in a client of {other}"
+        with essential():
+            raise misuse(message, f"import the transport from vow.{other}")
+
+
+def _in_transaction(request: Any, outgoing: Outgoing) -> Any:
+    """Returns a copy of the request, which has the transaction's headers and does not outlast its deadline."""
+    headers = request.headers.copy()
+    headers.update(outgoing.headers(headers))
+
+    given = request.extensions.get("timeout", {})
+    timeouts = {name: outgoing.limit(given.get(name)) for name in _TIMEOUTS}
+    extensions = {**request.extensions, "timeout": timeouts}
+    return type(request)(request.method, request.url, headers=headers, stream=request.stream, extensions=extensions)
+
+
+class LimitedStream:
+    """The body of a response, which fails at the transaction's deadline."""
+
+    def __init__(self, stream: Any, outgoing: Outgoing) -> None:
+        self._stream = stream
+        self._outgoing = outgoing
+
+    def __iter__(self) -> Iterator[bytes]:
+        return self._outgoing.until_deadline(self._stream)
+
+    def close(self) -> None:
+        self._stream.close()
+
+
+class BaseTransport(Generic[T]):
+    """The implementation of vow.httpx.Transport and vow.httpx2.Transport."""
+
+    _library: Any
+    _stream_type: ClassVar[type[LimitedStream]]
+
+    def __init__(
+        self,
+        hosts: Iterable[str] = (),
+        *,
+        sticky_hosts: Iterable[str] = (),
+        seata_hosts: Iterable[str] = (),
+        mode: TransportMode = "supports",
+        factory: Callable[[], T] | None = None,
+    ) -> None:
+        library = self._library
+        self._caller = Caller(hosts, sticky_hosts, seata_hosts, mode)
+        self._factory = factory or functools.partial(library.HTTPTransport, verify=library.create_ssl_context())
+        self._transport: Any = self._factory()
+        self._sticky = StickyPools[Any, threading.Lock](new_lock)
+
+    def handle_request(self, request: Any) -> Any:
+        _check_library(self._library, request)
+        outgoing = self._caller.begin(request.method, request.url)
+        if outgoing is None:
+            return self._transport.handle_request(request)
+
+        transport, lock = self._sticky.select(outgoing, self._transport, self._factory)
+        with lock, outgoing.sending(self._library.TransportError):
+            response = transport.handle_request(_in_transaction(request, outgoing))
+            response.stream = self._stream_type(response.stream, outgoing)
+            with contextlib.closing(response):
+                response.read()
+
+        outgoing.complete(response.status_code, response.headers, response.content)
+        return response
+
+    def close(self) -> None:
+        for transport in (self._transport, *self._sticky.take_idle()):
+            transport.close()
+
+
+class BaseAsyncTransport(Generic[T]):
+    """The same as BaseTransport, for an asynchronous client."""
+
+    _library: Any
+
+    def __init__(
+        self,
+        hosts: Iterable[str] = (),
+        *,
+        sticky_hosts: Iterable[str] = (),
+        seata_hosts: Iterable[str] = (),
+        mode: TransportMode = "supports",
+        factory: Callable[[], T] | None = None,
+    ) -> None:
+        library = self._library
+        self._caller = Caller(hosts, sticky_hosts, seata_hosts, mode)
+        self._factory = factory or functools.partial(library.AsyncHTTPTransport, verify=library.create_ssl_context())
+        self._transport: Any = self._factory()
+        self._sticky = StickyPools[Any, asyncio.Lock](asyncio.Lock)
+
+    async def handle_async_request(self, request: Any) -> Any:
+        _check_library(self._library, request)
+        outgoing = self._caller.begin(request.method, request.url)
+        if outgoing is None:
+            return await self._transport.handle_async_request(request)
+
+        async def exchange(transport: Any) -> Any:
+            response = await transport.handle_async_request(_in_transaction(request, outgoing))
+            async with contextlib.aclosing(response):
+                await response.aread()
+            return response
+
+        transport, lock = self._sticky.select(outgoing, self._transport, self._factory)
+        async with lock:
+            with outgoing.sending(self._library.TransportError):
+                response = await asyncio.wait_for(exchange(transport), outgoing.limit(None))
+
+        outgoing.complete(response.status_code, response.headers, response.content)
+        return response
+
+    async def aclose(self) -> None:
+        for transport in (self._transport, *self._sticky.take_idle()):
+            await transport.aclose()
