@@ -166,6 +166,7 @@ nav:
       - reference/saga-definitions.md
       - reference/metrics.md
       - reference/errors.md
+      - reference/supported-libraries.md
       - reference/compatibility.md
       - reference/glossary.md
       - repository/CHANGELOG.md

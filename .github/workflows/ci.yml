@@ -55,7 +55,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - {group: tests, checks: release heavy console clients openapi tracing package}
+          - {group: tests, checks: release heavy console clients libraries openapi tracing package}
           - {group: chaos, checks: chaos agents frameworks languages messages snapshots disaster amplify patroni attacks}
           - {group: builds, checks: asan tsan headers plain tidy newest arm64}
           - {group: bench, checks: bench}

@@ -21,6 +21,8 @@ declare -A covered_paths=(
   [console]="coordinator/api/console coordinator/service/status thrift/client.thrift tests/api/console"
   [clients]="participant-sdk agent coordinator/api/seata coordinator/*/registered/* cli/databases cli/recovery tests/guide
     tests/clients :!$chaos"
+  [libraries]="$other_sdks docs/reference/supported-libraries.md tools/dev/libraries.sh
+    tests/clients/libraries.py tests/clients/record_imports.py"
   [chaos]="$consensus $commit_protocol $branches $other_sdks :(glob)$chaos/*.py $chaos/workloads/bank.py"
   [agents]="agent coordinator/service/delivery coordinator/service/recovery coordinator/service/session $cpp_sdk/recovery
     tests/clients/agent.py $chaos/agents.py $chaos/lock_time.py"

@@ -1,15 +1,17 @@
 """Runs the Python SDK's own checks, which participant-sdk/python/pyproject.toml configures."""
+import os
 import subprocess
 import unittest
 
 from processes import BUILD, ROOT
 
+PYTHON = os.environ.get("VOW_SDK_PYTHON", BUILD / "venv/bin/python")
 EXAMPLES = ("../../examples/order-payment/payments-python", "../../examples/frameworks")
 
 
 class PythonSdk(unittest.TestCase):
     def check(self, *arguments):
-        command = [BUILD / "venv/bin/python", "-B", *arguments]
+        command = [PYTHON, "-B", *arguments]
         result = subprocess.run(command, cwd=ROOT / "participant-sdk/python",
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=1800, check=False)
         if result.returncode != 0:

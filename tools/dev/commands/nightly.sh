@@ -10,6 +10,7 @@
 #   heavy       the tests labelled `full`: all ways to link the installed SDK, and the complete crash matrix
 #   console     the web console in Chromium
 #   clients     all tests of clients in other languages, against the optimized build
+#   libraries   the tests of the Python and Go SDKs with the newest libraries, and the table of supported ones
 #   chaos       25 minutes of transfers in every SDK and database, under kills and database failovers
 #   agents      20 minutes of the same with two agents; no branch may stay prepared for more than 15 s
 #   frameworks  15 minutes and 10,000 transactions through Django, FastAPI, GORM and Asio, under at least 100 kills
@@ -39,6 +40,8 @@
 source tools/dev/steps.sh
 # shellcheck source=tools/dev/platforms.sh
 source tools/dev/platforms.sh
+# shellcheck source=tools/dev/libraries.sh
+source tools/dev/libraries.sh
 # shellcheck source=tools/dev/nightly_paths.sh
 source tools/dev/nightly_paths.sh
 
@@ -50,6 +53,7 @@ nightly_release() { ./dev test --release; }
 nightly_heavy() { ./dev test --heavy; }
 nightly_console() { ./dev console-test; }
 nightly_clients() { ./dev test --clients --release; }
+nightly_libraries() { (check_libraries); }
 nightly_chaos() { run_chaos bank 25 bank --short-retentions; }
 nightly_agents() { run_chaos agents 20 bank --agents --short-retentions; }
 nightly_frameworks() { run_chaos frameworks 15 frameworks --short-retentions --commits 10000 --kills 100 --max-pause 25; }
@@ -93,7 +97,7 @@ while [ $# -gt 0 ]; do
 done
 
 # Add a new check to tools/dev/nightly_paths.sh and to a group in .github/workflows/ci.yml too.
-select_checks "release heavy console clients chaos agents frameworks languages messages snapshots disaster amplify patroni attacks openapi tracing package asan tsan headers plain tidy newest arm64 bench" "${requested[@]}"
+select_checks "release heavy console clients libraries chaos agents frameworks languages messages snapshots disaster amplify patroni attacks openapi tracing package asan tsan headers plain tidy newest arm64 bench" "${requested[@]}"
 if [ -n "$revision" ]; then
   keep_affected_checks "$revision"
   ((${#checks[@]} > 0)) || { info "no selected check covers the changes" && exit 0; }
@@ -108,7 +112,7 @@ declare -A package_lists=([clients]="test java go python" [package]=package-test
   [openapi]="openapi-test python" [amplify]=build [attacks]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
   [console]=console-test [frameworks]="chaos chaos_frameworks go python" [bench]="bench bench_compare bench_locks java go python"
   [languages]="chaos java go python" [messages]="chaos java go python" [snapshots]="chaos chaos_snapshots java go python"
-  [disaster]="chaos go python" [agents]="chaos go python")
+  [disaster]="chaos go python" [agents]="chaos go python" [libraries]="test go python")
 for check in "${checks[@]}"; do
   read -ra lists <<<"${package_lists[$check]:-test}"
   need_packages_of "${lists[@]}"
