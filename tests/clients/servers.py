@@ -220,11 +220,11 @@ class MysqlFamily(Server):
         return output_of("mariadb", "--no-defaults", "--batch", "-h127.0.0.1", f"-P{self.port}", "-uroot", *arguments)
 
     def prepared_branches(self):
-        return self.query("mysql", self.list_prepared)
+        return self.query("mysql", "XA RECOVER")
 
 
 class Mariadb(MysqlFamily):
-    name, list_prepared = "mariadb", "XA RECOVER FORMAT='SQL'"
+    name = "mariadb"
     _user = unprivileged("mysql")
     _server_privileges = {SERVICE: ["PROCESS, REPLICA MONITOR ON *.*"],  # the second for the agent
                           RECOVERY: ["PROCESS ON *.*"], DUMPER: ["SELECT ON mysql.proc"]}
@@ -245,7 +245,7 @@ class Mariadb(MysqlFamily):
 class Mysql(MysqlFamily):
     """The server from tools/dev/mysql.sh. It offers no TLS, so that a proxy can read the statements."""
 
-    name, list_prepared = "mysql", "XA RECOVER"
+    name = "mysql"
     _user = None  # The binary may be readable only by root. Other users ignore --user.
     _binary_log = "--skip-log-bin"
     _server_privileges = {SERVICE: ["XA_RECOVER_ADMIN ON *.*", "SELECT ON performance_schema.*"],
