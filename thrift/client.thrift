@@ -739,6 +739,14 @@ struct OutboxReport {
   6: string error = "",
 }
 
+/** Tools that read the binary log of MySQL or MariaDB. Each field is a list for display, truncated to 500 bytes. */
+struct BinlogReport {
+  /** Working tables of gh-ost or Spirit. */
+  1: string working_tables = "",
+  /** Readers that are neither trusted nor known to be replicas. */
+  2: string readers = "",
+}
+
 /** One page of a participant's scan for unfinished branches. */
 struct ReconcileRequest {
   1: string resource (check = "name", max = "64"),
@@ -771,6 +779,8 @@ struct ReconcileRequest {
    * `table_id`, the database may then be another one, and the scan clears no finding.
    */
   13: optional bool lacks_commits,
+  /** Set in the scans of an agent that has looked for such tools, even if it has found none. */
+  14: optional BinlogReport binlog,
 }
 
 /** Operation that a participant must perform on a branch that it has found. Clients treat unknown values as `keep`. */

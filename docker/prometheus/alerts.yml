@@ -184,6 +184,22 @@ groups:
           summary: "The database of {{ $labels.resource }} cannot commit, or its barrier table has changed"
           runbook: docs/operate/alerts.md#vowdatabasefailing
 
+      # It fires immediately, because the cut-over may be near.
+      - alert: VowUnsafeSchemaChange
+        expr: max by (cluster, resource) (max_over_time(vow_unsafe_schema_change[1m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "gh-ost or Spirit is changing a table of {{ $labels.resource }}; do not cut over"
+          runbook: docs/operate/alerts.md#vowunsafeschemachange
+
+      - alert: VowUnknownBinlogReader
+        expr: max by (cluster, resource) (max_over_time(vow_unknown_binlog_reader[1m])) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The binary log of {{ $labels.resource }} has a reader that is not known to be a replica"
+          runbook: docs/operate/alerts.md#vowunknownbinlogreader
+
       - alert: VowRelayMissing
         expr: max by (cluster, resource) (vow_outbox_oldest_seconds >= 15 and vow_outbox_has_relay == 0)
         for: 1m

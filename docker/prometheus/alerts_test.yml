@@ -125,6 +125,22 @@ tests:
         exp_samples:
           - {labels: '{alertname="VowDatabaseFailing"}', value: 1}
 
+  - name: tools that read the binary log
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x20"}
+      - {series: 'vow_unsafe_schema_change{resource="orders"}', values: "0x3 1 0x15"}
+      - {series: 'vow_unknown_binlog_reader{resource="orders"}', values: "1x20"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 1m
+        exp_samples:
+          - {labels: '{alertname="VowUnsafeSchemaChange"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="VowUnknownBinlogReader"}', value: 1}
+
   - name: messages
     interval: 15s
     input_series:

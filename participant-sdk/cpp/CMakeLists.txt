@@ -9,7 +9,7 @@ vow_library(sdk
     tcc/actions.cc tcc/barrier.cc tcc/saga_steps.cc transaction/commit.cc transaction/registered.cc transaction/retry_loop.cc transaction/served_request.cc transaction/transaction.cc
     support/work_scope.cc
     databases/doctor/doctor.cc databases/mysql/branch_table.cc databases/mysql/check.cc databases/mysql/error_mapping.cc databases/mysql/names.cc
-    databases/mysql/error_watch.cc databases/mysql/server_errors.cc
+    databases/mysql/error_watch.cc databases/mysql/binlog_tools.cc databases/mysql/server_errors.cc
     databases/mysql/phase_two.cc databases/mysql/rows.cc databases/mysql/server.cc databases/mysql/session.cc
     databases/mysql/xa_branch.cc databases/postgres/branch_table.cc databases/postgres/check.cc databases/postgres/rows.cc
     databases/postgres/server.cc databases/postgres/session.cc databases/postgres/xa_branch.cc databases/sql/branch_table.cc databases/sql/dialect.cc

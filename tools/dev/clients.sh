@@ -64,6 +64,7 @@ test_clients() { # dev|quick|release FILTER
   if selects_sdk Python || selects '^python_sdk\.'; then need_packages_of python; fi
   if selects_sdk Go || selects '^go_sdk\.'; then need_packages_of go; fi
   if selects '^(seata|mixed)\.' || selects_guide Java || selects_kafka "$1"; then need_packages_of java; fi
+  if [ "$1" != quick ] && selects '^agents\.binlog_test\.OnlineSchemaChange\.'; then need_packages_of schema_change; fi
   if selects_guide Python; then need_python_sdk test; fi
   if selects_guide Go; then need_go; fi
 

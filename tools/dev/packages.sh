@@ -49,6 +49,7 @@ packages_of() { # COMMAND
     chaos_frameworks) echo haproxy ;;
     chaos_snapshots) echo pgbouncer ;;
     chaos_patroni) echo patroni python3-etcd etcd-server haproxy procps ;;
+    schema_change) echo percona-toolkit ;;
     bench_compare) echo gnuplot-nox ;;
     bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;

@@ -30,7 +30,9 @@ std::vector<Check> checks_for(DatabaseUrl::Kind kind) {
               {"VOW-5138", "permission to list prepared transactions"},
               {"VOW-5141", "connections"},
               {"VOW-5143", "innodb_doublewrite"},
-              {"VOW-5146", "replication"}};
+              {"VOW-5146", "replication"},
+              {"VOW-5147", "no working tables of gh-ost or Spirit"},
+              {"VOW-5148", "no unknown readers of the binary log"}};
     case DatabaseUrl::Kind::sqlite:
       return {{"VOW-5130", "library"},       {"VOW-5151", "file"},
               {"VOW-5152", "journal"},       {"VOW-5132", "synchronous"},

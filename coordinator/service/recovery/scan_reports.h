@@ -63,6 +63,15 @@ struct OutboxScan {
   [[nodiscard]] bool is_failing() const { return state.blocked > 0 || state.oldest_ms >= delayed_after_ms; }
 };
 
+// The latest report of one kind of tool that reads a database's binary log.
+struct BinlogSighting {
+  std::string names;  // empty if there is none
+  std::string process;
+  std::uint64_t at_ms = 0;
+
+  [[nodiscard]] bool exists() const { return !names.empty(); }
+};
+
 // The moment since which a resource may have prepared branches that no process knows.
 struct ScanNeed {
   std::uint64_t at_ms = 0;
@@ -124,11 +133,13 @@ struct ScanReport {
   std::optional<std::uint64_t> misplaced_vote_at_ms;  // of the latest vote with another table ID
   std::string table_id_source;  // the process that has last changed the table ID in this term
   std::optional<OutboxScan> outbox;
+  BinlogSighting working_tables;
+  BinlogSighting binlog_readers;
 
   [[nodiscard]] bool is_failing() const { return is_stalled || !error.empty(); }
   [[nodiscard]] bool is_unhealthy() const {
     return is_failing() || is_abandoned || !writes.error.empty() || table_change || misplaced_agent ||
-           misplaced_vote_at_ms || (outbox && outbox->is_failing());
+           misplaced_vote_at_ms || working_tables.exists() || (outbox && outbox->is_failing());
   }
   [[nodiscard]] bool is_remembered() const { return is_active || is_pinned || table_change; }
   // Returns true if the resource is active, has been unserved since `time_ms`, and has no known reason to stay
@@ -156,6 +167,8 @@ class ScanReports {
   static constexpr std::uint64_t write_error_margin_ms = 15'000;
   static constexpr std::uint64_t table_change_retention_ms = 3'600'000;
   static constexpr std::uint64_t misplaced_agent_retention_ms = 30'000;
+  // Outlasts a restart of the agent, but ends the finding of an agent that was removed.
+  static constexpr std::uint64_t binlog_sighting_retention_ms = 600'000;
   // Allows for a restart of the service, and for its reconnect after a leader change.
   static constexpr std::uint64_t abandoned_after_ms = 10'000;
   // The time after the last request for which the report of a resource that is not remembered is kept.
@@ -165,7 +178,7 @@ class ScanReports {
   explicit ScanReports(Ledger& ledger) : ledger_(ledger) {}
 
   // Records a request, with one ruling for each of its branches. Returns false if it has stuck branches, an
-  // error or waiting messages, but there is no capacity for its report.
+  // error, waiting messages or a tool on its binary log, but there is no capacity for its report.
   [[nodiscard]] bool record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,
                             std::uint64_t now_ms);
   // Returns true, and notes the agent, if the scan is an agent's and has another table ID than the resource.
@@ -198,7 +211,7 @@ class ScanReports {
   // than once.
   [[nodiscard]] std::vector<ReportedBranch> find_branches(const txn::Xid& xid) const;
   // Returns up to `limit` resources and their reports: first those with stuck branches, then the unhealthy
-  // ones, then those with waiting messages. The principals take turns.
+  // ones, then those with waiting messages or unknown readers of the binary log. The principals take turns.
   [[nodiscard]] std::vector<std::pair<const std::string*, const ScanReport*>> worst(
       std::size_t limit, bool outboxes_only = false) const;
   // Returns a resource whose problem was recently dropped for lack of capacity, or an empty string.

@@ -55,6 +55,14 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
         gauge("vow_database_failing",
               "1 if the database's commits keep failing or its barrier table has changed, otherwise 0",
               is_database_failing ? 1 : 0, label));
+
+    result.push_back(gauge("vow_unsafe_schema_change",
+                           "1 if the database has working tables of gh-ost or Spirit, otherwise 0",
+                           report->working_tables.exists() ? 1 : 0, label));
+    result.push_back(
+        gauge("vow_unknown_binlog_reader",
+              "1 if a reader of the database's binary log is not known to be a replica, otherwise 0",
+              report->binlog_readers.exists() ? 1 : 0, label));
   }
 }
 

@@ -201,6 +201,28 @@ void add_misplaced_vote(const std::string& resource, Findings& findings) {
       .__set_resource(resource);
 }
 
+void add_unsafe_schema_change(const std::string& resource, const BinlogSighting& tables, Findings& findings) {
+  add_finding(
+      findings, "unsafe_schema_change", Severity::critical,
+      fmt::format("{} has working tables of gh-ost or Spirit, whose cut-over can make rolled-back work "
+                  "permanent: {}.",
+                  resource, tables.names),
+      "Do not cut over. Stop the tool, drop its tables, and use ALTER TABLE or "
+      "pt-online-schema-change. See docs/operate/runbooks/change-a-schema.md.")
+      .__set_resource(resource);
+}
+
+void add_unknown_binlog_reader(const std::string& resource, const BinlogSighting& readers,
+                               Findings& findings) {
+  add_finding(findings, "unknown_binlog_reader", Severity::warning,
+              fmt::format("The binary log of {} has readers that are not known to be replicas, and may apply "
+                          "rolled-back work: {}.",
+                          resource, readers.names),
+              "Stop each reader. If it is a replica or handles XA ROLLBACK, add its user to the URL in the "
+              "agent's file as trusted_binlog_readers=USER instead. See `vow explain VOW-5148`.")
+      .__set_resource(resource);
+}
+
 void add_untracked_resource(const std::string& resource, Findings& findings) {
   add_finding(
       findings, "recovery_failing", Severity::critical,
@@ -278,6 +300,10 @@ void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& finding
     if (report->table_change) add_table_change(*resource, *report->table_change, now_ms, findings);
     if (report->misplaced_agent) add_misplaced_agent(*resource, *report, findings);
     if (report->misplaced_vote_at_ms) add_misplaced_vote(*resource, findings);
+    if (report->working_tables.exists())
+      add_unsafe_schema_change(*resource, report->working_tables, findings);
+    if (report->binlog_readers.exists())
+      add_unknown_binlog_reader(*resource, report->binlog_readers, findings);
   }
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "common/rpc/client.h"
@@ -27,6 +28,8 @@ class AgentResource {
   virtual ~AgentResource() = default;
 
   [[nodiscard]] virtual Condition condition() const = 0;
+  // Returns the tools that read MySQL's binary log, or nothing unless the latest search for them has succeeded.
+  [[nodiscard]] virtual std::optional<wire::BinlogReport> binlog_report() const = 0;
   // Returns true if the session with this cluster may announce the resource. Called under the client mutex.
   [[nodiscard]] virtual bool is_served_in(std::uint32_t cluster_id) const = 0;
   // Returns true if a branch of the resource and the cluster has committed in the database within the last hour. Reads tables.

@@ -99,6 +99,11 @@ bool assign_mysql_parameter(DatabaseUrl& url, const std::string& parameter, cons
     return true;
   }
 
+  if (parameter == "trusted_binlog_readers") {
+    for (const std::string_view user : split_at(value, ',')) url.trusted_binlog_readers.emplace_back(user);
+    return true;
+  }
+
   url.tls = true;
   if (parameter == "ca_file") {
     url.ca_file = value;
@@ -125,8 +130,9 @@ Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUr
     if (uri.getPath().size() > 1) url.database = uri.getPath().substr(1);
     for (const auto& [name, value] : uri.getQueryParameters()) {
       if (!assign_mysql_parameter(url, name, value)) {
-        return Failure{"unknown parameter " + name +
-                       "; only socket, tls=true, ca_file, cert_file and key_file are supported"};
+        return Failure{
+            "unknown parameter " + name +
+            "; only socket, tls=true, ca_file, cert_file, key_file and trusted_binlog_readers are supported"};
       }
     }
   } catch (const Poco::Exception&) {

@@ -2,7 +2,8 @@
 //
 //    postgresql://user@host:port/database        any libpq connection URI
 //    mysql://user:password@host:port/database    or mariadb://; ?socket=PATH replaces host and port, and
-//                                                ?tls=true, ca_file, cert_file or key_file enable TLS
+//                                                ?tls=true, ca_file, cert_file or key_file enable TLS;
+//                                                ?trusted_binlog_readers=USER,USER acknowledges those readers
 //    sqlite:PATH                                 or sqlite:///PATH
 #pragma once
 
@@ -10,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/base/result.h"
 
@@ -32,6 +34,7 @@ struct DatabaseUrl {
   std::string ca_file;
   std::string cert_file;
   std::string key_file;
+  std::vector<std::string> trusted_binlog_readers;  // database users
 };
 
 // Returns the kind of database whose scheme begins `text`.

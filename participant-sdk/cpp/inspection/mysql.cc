@@ -51,6 +51,7 @@ ServerAccess mysql_database(const DatabaseUrl& url, const ServingOptions& servin
 
   mysql::options options;
   options.retention = serving.retention;
+  options.trusted_binlog_readers = url.trusted_binlog_readers;
   return {std::make_unique<mysql::Server>(connect, options), connect, is_mysql_replica};
 }
 

@@ -9,11 +9,14 @@
 #include <stdexcept>
 #include <stop_token>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/core/client_core.h"
+#include "participant-sdk/cpp/databases/mysql/binlog_tools.h"
 #include "participant-sdk/cpp/databases/sql/branch_table.h"
 #include "participant-sdk/cpp/inspection/participant_database.h"
 #include "participant-sdk/cpp/support/errors.h"
@@ -24,12 +27,27 @@ namespace {
 
 constexpr std::chrono::seconds agent_monitor_interval{1};
 constexpr std::chrono::seconds agent_withdrawal_delay{5};
+constexpr std::chrono::seconds binlog_search_interval{5};
+
+bool is_about_binlog_tools(const finding& item) {
+  return item.code == mysql::working_tables_code || item.code == mysql::unknown_readers_code;
+}
 
 // Returns true if the finding prevents serving. Without prepared transactions, the agent still has tables to
 // create and rows to expire.
 bool prevents_serving(const finding& item) {
+  if (is_about_binlog_tools(item)) return false;  // Unfinished branches would not make a cut-over safer.
   if (!item.missing_table.empty()) return item.level != severity::info;  // This user cannot create it.
   return item.level == severity::error && item.code != "VOW-5114";
+}
+
+// Returns true if the finding should be logged when the database opens.
+bool deserves_warning(const finding& item) {
+  // The periodic search logs the tools that it finds, but not the privileges that it lacks.
+  if (is_about_binlog_tools(item)) return item.level == severity::info;
+
+  // An agent holds no locks of its own, so it does not need the privilege to detect deadlocks.
+  return item.level != severity::info && item.code != "VOW-5127";
 }
 
 class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
@@ -42,6 +60,7 @@ class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
 
  private:
   [[nodiscard]] Condition condition() const override;
+  [[nodiscard]] std::optional<wire::BinlogReport> binlog_report() const override;
   [[nodiscard]] bool is_served_in(std::uint32_t cluster_id) const override;
   [[nodiscard]] bool has_commits(std::uint32_t cluster_id) override { return store_.has_commits(cluster_id); }
   void on_scan(std::uint32_t cluster_id, std::int64_t table_id,
@@ -55,6 +74,8 @@ class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
   void check_database();
   // Checks the settings and creates the tables. Returns the table ID.
   [[nodiscard]] std::int64_t set_up();
+  void search_binlog_tools();
+  void log_finding(const finding& item) const;
   void set_condition(const Condition& current);
   // Serves the resource in a cluster if `rejection` is empty, and otherwise withdraws it.
   void set_rejection(std::uint32_t cluster_id, std::int64_t table_id, const std::string& rejection);
@@ -66,6 +87,7 @@ class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
   const std::string name_;
   const std::string url_;  // without the password
   const bool allows_replica_;
+  const std::vector<std::string> trusted_binlog_readers_;
   const ServerAccess server_;
   database* const adapter_ = server_.adapter.get();
   sql::Store& store_ = dynamic_cast<sql::Store&>(*adapter_->records());
@@ -76,8 +98,9 @@ class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
   std::atomic<std::uint64_t> rollbacks_{0};
   std::atomic<std::uint64_t> failures_{0};
 
-  mutable std::mutex mutex_;  // guards the next two members; never held during a call of the client
+  mutable std::mutex mutex_;  // guards the next three members; never held during a call of the client
   Condition condition_;
+  std::optional<mysql::BinlogTools> binlog_tools_;  // absent unless the latest search has succeeded
   // By cluster ID, for the clusters that have responded to a scan with the current table ID. The resource is
   // served where the string is empty.
   std::map<std::uint32_t, std::string> rejections_;
@@ -87,6 +110,9 @@ class AgentDatabase final : public ServedDatabase, private sdk::AgentResource {
   std::int64_t found_table_id_ = 0;  // 0 until set_up() has succeeded
   std::optional<std::chrono::steady_clock::time_point> failing_since_;
   std::optional<sdk::PeriodicTask> monitor_;
+
+  // It has its own thread, so that a slow search never delays the monitor.
+  std::optional<sdk::PeriodicTask> binlog_search_;
 };
 
 AgentDatabase::AgentDatabase(client& owner, std::string resource_name, const DatabaseUrl& url,
@@ -95,6 +121,7 @@ AgentDatabase::AgentDatabase(client& owner, std::string resource_name, const Dat
       name_(std::move(resource_name)),
       url_(url.redacted),
       allows_replica_(options.allows_replica),
+      trusted_binlog_readers_(url.trusted_binlog_readers),
       server_(url.kind == DatabaseUrl::Kind::mysql ? mysql_database(url, options)
                                                    : postgres_database(url, options)) {
   adapter_->attach(name_, [core = core_.get()] { core->on_connected(); });
@@ -111,9 +138,14 @@ AgentDatabase::AgentDatabase(client& owner, std::string resource_name, const Dat
       set_rejection(session.cluster_id(), found_table_id_, describe(denial));
     }
   });
+
+  if (url.kind == DatabaseUrl::Kind::mysql) {
+    binlog_search_.emplace(binlog_search_interval, [this] { search_binlog_tools(); });
+  }
 }
 
 AgentDatabase::~AgentDatabase() {
+  binlog_search_.reset();
   monitor_.reset();
   core_->remove(name_);
   adapter_->detach();
@@ -142,6 +174,16 @@ ServingStatus AgentDatabase::status() const {
 sdk::AgentResource::Condition AgentDatabase::condition() const {
   const std::lock_guard lock(mutex_);
   return condition_;
+}
+
+std::optional<wire::BinlogReport> AgentDatabase::binlog_report() const {
+  const std::lock_guard lock(mutex_);
+  if (!binlog_tools_) return std::nullopt;
+
+  wire::BinlogReport report;
+  report.working_tables = sanitize_utf8(binlog_tools_->working_tables);
+  report.readers = sanitize_utf8(binlog_tools_->readers);
+  return report;
 }
 
 bool AgentDatabase::is_served_in(std::uint32_t cluster_id) const {
@@ -333,13 +375,37 @@ std::int64_t AgentDatabase::set_up() {
   const std::int64_t id = store_.table_id();
   if (id <= 0) throw std::runtime_error("its table vow_branch has been dropped");
 
-  // An agent holds no locks of its own, so it does not need the privilege to detect deadlocks.
   for (const finding& item : findings) {
-    if (item.level == severity::info || item.code == "VOW-5127") continue;
-    core_->log(log_level::warning,
-               fmt::format("{} in {}: {} ({}); {}", name_, url_, item.message, item.code, item.remedy));
+    if (deserves_warning(item)) log_finding(item);
   }
   return id;
+}
+
+void AgentDatabase::search_binlog_tools() {
+  std::optional<mysql::BinlogTools> found;
+  try {
+    store_.inspect(
+        [&](const sql::RunFunction& run) { found = mysql::find_binlog_tools(run, trusted_binlog_readers_); });
+  } catch (const std::exception& cause) {
+    // The monitor reports a database that is unusable altogether.
+    if (condition().table_id != 0) {
+      core_->log(log_level::warning, fmt::format("cannot look for readers of the binary log of {}: {}", name_,
+                                                 sdk::without_retry_advice(cause)));
+    }
+  }
+
+  std::unique_lock lock(mutex_);
+  const std::optional<mysql::BinlogTools> previous = std::exchange(binlog_tools_, found);
+  lock.unlock();
+  if (!found || found == previous) return;
+
+  for (const finding& item : mysql::to_findings(*found)) log_finding(item);
+  core_->on_connected();  // Starts a scan, which reports the change.
+}
+
+void AgentDatabase::log_finding(const finding& item) const {
+  core_->log(item.level == severity::error ? log_level::error : log_level::warning,
+             fmt::format("{} in {}: {} ({}); {}", name_, url_, item.message, item.code, item.remedy));
 }
 
 void AgentDatabase::set_condition(const Condition& current) {

@@ -365,6 +365,7 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
   if (resource.agent != nullptr) {
     request.__set_is_agent(true);
     request.__set_lacks_commits(!state.clusters_with_commits.contains(session.cluster_id()));
+    if (const auto binlog = resource.agent->binlog_report(); binlog && is_scan) request.__set_binlog(*binlog);
   }
   request.table_id = is_scan ? state.table_id : 0;
   request.min_age_ms = is_scan ? options.recovery_age.count() : 0;

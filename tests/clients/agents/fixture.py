@@ -2,11 +2,12 @@
 import contextlib
 import functools
 import json
+import re
 import unittest
 
 from agent import Agent
 from conformance.branches import base32, finish_manually, new_xid, post, scope, xa_id
-from processes import suite_scope, wait_until
+from processes import ROOT, suite_scope, wait_until
 from servers import SERVICE, VOW, Cluster, Sandbox, output_of
 
 TIMEOUT_S = 120
@@ -21,6 +22,23 @@ def shared(server_type):
 
 def create_tables(database):
     output_of(VOW, "doctor", "--fix", "--db", database.url, exit_codes=(0, 2))
+
+
+def documented_grants(server, user):
+    """Returns the statements of the guide for a server."""
+    page = (ROOT / "docs/operate/agent.md").read_text()
+    on_postgres, on_mysql = re.findall(r"```sql\n(.*?)```", page, re.DOTALL)
+    statements = (on_postgres if server.name == "postgres" else on_mysql).splitlines()
+    if server.name == "mariadb":
+        statements[:2] = re.findall(r"`(GRANT .*?;)`", page)
+    return [re.sub(r"\w+;$", f"{user};", statement) for statement in statements]
+
+
+def new_user(database):
+    """Creates a user without privileges, and returns its name and URL."""
+    user = f"agent_{database.name}"
+    database.query(f"CREATE USER {user}")
+    return user, re.sub(r"//\w+@", f"//{user}@", database.url)
 
 
 class Branch:
@@ -39,7 +57,7 @@ class Branch:
             database.query(f"BEGIN; SET LOCAL ROLE {SERVICE}; {prologue} {marker}; PREPARE TRANSACTION '{self.name}'")
         else:
             xa = xa_id(self.name)
-            database.query(f"XA START {xa}; {marker}; XA END {xa}; XA PREPARE {xa}")
+            database.query(f"XA START {xa}; {prologue} {marker}; XA END {xa}; XA PREPARE {xa}")
 
     def vote(self, **fields):
         post(self._cluster, f"/v1/transactions/{self.xid}/votes", branch=BRANCH, nonce=NONCE,
@@ -126,6 +144,8 @@ class AgentTest(unittest.TestCase):
         wait_until(f"a line of {agent.process.log} has {texts}", lambda: any(
             all(text in line for text in texts) for line in agent.process.log.read_text().splitlines()), interval=0.2)
 
+    def findings(self):
+        return json.loads(self.cluster.vow("status", "--output=json", exit_codes=(0, 1, 2)))["findings"]
+
     def finding_kinds(self):
-        status = json.loads(self.cluster.vow("status", "--output=json", exit_codes=(0, 1, 2)))
-        return {finding["kind"] for finding in status["findings"]}
+        return {finding["kind"] for finding in self.findings()}

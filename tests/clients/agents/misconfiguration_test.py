@@ -1,34 +1,16 @@
 """A misconfigured agent names the database and the remedy, serves its other databases, and confirms nothing wrongly."""
 import contextlib
-import re
 import time
 
 from address import Address
 from agent import Agent
-from agents.fixture import AgentTest, create_tables, shared
+from agents.fixture import AgentTest, create_tables, documented_grants, new_user, shared
 from conformance.branches import new_xid, post, scope
 from conformance.fixture import nightly
 from conformance.program import Database
-from processes import ROOT, wait_until
+from processes import wait_until
 from replication import MariadbMember, MysqlMember
 from servers import SERVICE, Mariadb, Mysql, Postgres
-
-
-def documented_grants(server, user):
-    """Returns the statements of the guide for a server."""
-    page = (ROOT / "docs/operate/agent.md").read_text()
-    on_postgres, on_mysql = re.findall(r"```sql\n(.*?)```", page, re.DOTALL)
-    statements = (on_postgres if server.name == "postgres" else on_mysql).splitlines()
-    if server.name == "mariadb":
-        statements[:2] = re.findall(r"`(GRANT .*?;)`", page)
-    return [re.sub(r"\w+;$", f"{user};", statement) for statement in statements]
-
-
-def new_user(database):
-    """Creates a user without privileges, and returns its name and URL."""
-    user = f"agent_{database.name}"
-    database.query(f"CREATE USER {user}")
-    return user, re.sub(r"//\w+@", f"//{user}@", database.url)
 
 
 class WrongDatabase(AgentTest):

@@ -35,6 +35,18 @@ class ReconcileTest : public SagaServiceTest {
     request.scan.table_id = table_id;
     (void)coordinator().sessions().reconcile(request);
   }
+  void report_binlog_tools(const char* process, const char* working_tables, const char* readers = "") {
+    wire::BinlogReport binlog;
+    binlog.working_tables = working_tables;
+    binlog.readers = readers;
+
+    ReconcileRequest request;
+    request.scan.resource = "orders-db";
+    request.scan.process = process;
+    request.scan.__set_is_agent(true);
+    request.scan.__set_binlog(binlog);
+    (void)coordinator().sessions().reconcile(request);
+  }
   std::vector<wire::Finding> findings() {
     node.advance(1'000);
     return current_status().findings;
@@ -218,6 +230,42 @@ TEST_F(ReconcileTest, ReportsFailingWritesUntilTheirProcessRecoversOrExits) {
 
   report_health("busy", "no standby", 0);
   node.advance(31'000);
+  EXPECT_THAT(findings(), ::testing::IsEmpty());
+}
+
+TEST_F(ReconcileTest, ReportsWorkingTablesUntilTheirAgentNoLongerSeesThem) {
+  report_binlog_tools("agent", "_orders_gho", "ghost@10.0.0.7");
+  report_binlog_tools("agent without privileges", "");
+  scan({});
+  ASSERT_EQ(findings().size(), 2u);
+  EXPECT_EQ(findings().at(0).kind, "unsafe_schema_change");
+  EXPECT_TRUE(findings().at(0).critical);
+  EXPECT_EQ(metric_value("vow_unsafe_schema_change"), 1);
+
+  report_binlog_tools("agent", "", "ghost@10.0.0.7");
+  EXPECT_EQ(findings().at(0).kind, "unknown_binlog_reader");
+  EXPECT_FALSE(findings().at(0).critical);
+  EXPECT_EQ(metric_value("vow_unsafe_schema_change"), 0);
+  EXPECT_EQ(metric_value("vow_unknown_binlog_reader"), 1);
+}
+
+TEST_F(ReconcileTest, KeepsTheWorkingTablesOfASilentAgentUntilItsSuccessorScans) {
+  report_binlog_tools("agent", "_orders_gho");
+  node.advance(60'000);
+  scan({});
+  EXPECT_EQ(findings().at(0).kind, "unsafe_schema_change");
+
+  report_binlog_tools("successor", "");
+  EXPECT_THAT(findings(), ::testing::IsEmpty());
+}
+
+TEST_F(ReconcileTest, ForgetsTheWorkingTablesOfARemovedAgent) {
+  report_binlog_tools("agent", "_orders_gho");
+  node.advance(ScanReports::binlog_sighting_retention_ms / 2);
+  scan({});
+  EXPECT_EQ(findings().at(0).kind, "unsafe_schema_change");
+
+  node.advance(ScanReports::binlog_sighting_retention_ms / 2);
   EXPECT_THAT(findings(), ::testing::IsEmpty());
 }
 

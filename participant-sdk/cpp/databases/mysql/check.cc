@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "participant-sdk/cpp/databases/doctor/schema_check.h"
+#include "participant-sdk/cpp/databases/mysql/binlog_tools.h"
 #include "participant-sdk/cpp/databases/mysql/branch_table.h"
 #include "participant-sdk/cpp/databases/mysql/error_mapping.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
@@ -267,7 +268,7 @@ std::optional<bool> is_replica(const sql::RunFunction& run) {
   try {
     return !run(query).rows.empty();
   } catch (const sql::failure& cause) {
-    if (cause.info().code != code::table_access_denied && cause.info().code != code::privilege_missing) throw;
+    if (!is_access_denied(cause.info())) throw;
     return std::nullopt;
   }
 }
@@ -282,11 +283,17 @@ std::vector<finding> check(Session& conn, const options& opts) {
 
 std::vector<finding> diagnose(Session& conn, const options& opts) {
   std::vector<finding> findings = check(conn, opts);
-  if (is_replica([&](const std::string& query) { return conn.run(query); }).value_or(false)) {
+  const sql::RunFunction run = [&](const std::string& query) { return conn.run(query); };
+  if (is_replica(run).value_or(false)) {
     findings.push_back(
         {severity::warning, "VOW-5133", "the server is configured as a replica",
          "connect to the primary, unless this is the active server of a circular replication"});
   }
+
+  for (finding& item : to_findings(find_binlog_tools(run, opts.trusted_binlog_readers))) {
+    findings.push_back(std::move(item));
+  }
+  for (finding& item : check_binlog_privileges(run)) findings.push_back(std::move(item));
 
   check_tables(conn, findings);
   for (const sql::TableSchema* schema : sql::table_schemas) {

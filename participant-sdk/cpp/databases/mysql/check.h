@@ -27,7 +27,8 @@ using Settings = std::map<std::string, std::string>;
 // Checks the settings and privileges. It opens none of the database's tables, which may be locked. `conn` must use
 // the same database and user as the branches. Throws if the server does not respond.
 [[nodiscard]] std::vector<finding> check(Session& conn, const options& opts = {});
-// Runs check(), and also checks the storage engines, Vow's tables and the version columns.
+// Runs check(), and also checks the readers of the binary log, the storage engines, Vow's tables and the version
+// columns. Its additional findings never prevent the start of a service.
 [[nodiscard]] std::vector<finding> diagnose(Session& conn, const options& opts = {});
 
 // Throws for the first error finding that is not in options::ignored_findings.

@@ -18,6 +18,11 @@ bool is_connection_lost(const sql::error_info& cause) {
   return classify(cause).code == describe_server_error(code::server_lost).code;
 }
 
+bool is_access_denied(const sql::error_info& cause) {
+  return cause.code == code::table_access_denied || cause.code == code::column_access_denied ||
+         cause.code == code::privilege_missing;
+}
+
 bool is_retryable(const sql::error_info& cause) { return classify(cause).retryable; }
 
 error to_error(const sql::error_info& cause, const std::string& operation, std::string xid) {

@@ -15,6 +15,7 @@ namespace code {
 inline constexpr unsigned null_value = 1048;
 inline constexpr unsigned duplicate_key = 1062;
 inline constexpr unsigned table_access_denied = 1142;
+inline constexpr unsigned column_access_denied = 1143;
 inline constexpr unsigned no_such_table = 1146;
 inline constexpr unsigned lock_wait_timeout = 1205;
 inline constexpr unsigned deadlock = 1213;
@@ -40,6 +41,8 @@ struct ServerError {
 
 // Returns true if the connection is unusable. The statement may or may not have taken effect.
 [[nodiscard]] bool is_connection_lost(const sql::error_info& cause);
+// Returns true if the user lacks a privilege for the statement.
+[[nodiscard]] bool is_access_denied(const sql::error_info& cause);
 // Returns true if the same work may succeed in a new transaction.
 [[nodiscard]] bool is_retryable(const sql::error_info& cause);
 

@@ -59,6 +59,8 @@ struct options {
   /// Opens separate connections, with the same database and user, for phase two, recovery and deadlock
   /// detection. It must not borrow them from the application's pool.
   sql::any_connect_function<detail::driver> phase_two_connect{};
+  /// Database users that may read the binary log without a warning from doctor(), such as those of replicas.
+  std::vector<std::string> trusted_binlog_readers{};
 };
 
 /// Opens the database behind a `resource`. Throws if it is unreachable or misconfigured.
