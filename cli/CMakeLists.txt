@@ -10,6 +10,7 @@ vow_library(cli
     commands/outbox.cc commands/participants.cc commands/saga.cc commands/saga_start.cc commands/serve.cc
     commands/status.cc commands/tx.cc commands/version.cc
     databases/audit/audit.cc databases/audit/lost_work.cc databases/database_flags.cc databases/doctor/doctor.cc
+    databases/check/check_report.cc databases/check/endpoint.cc databases/check/service_call.cc databases/check/table_checksums.cc
     databases/doctor/doctor_orphans.cc databases/dump/dump.cc databases/orphans.cc
     recovery/backup.cc recovery/collect.cc recovery/old_sessions.cc recovery/recover.cc recovery/resolve.cc
 
@@ -23,7 +24,7 @@ vow_library(cli
     format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc
     recovery/old_history.cc recovery/plan.cc recovery/plan_output.cc
   PRECOMPILED services
-  DEPENDS agent calls certificates config history inspection rpc_client server service_types txn
+  DEPENDS agent calls certificates config history http inspection rpc_client server service_types txn
   LINKS CLI11::CLI11 CURL::libcurl Poco::JSON Poco::Net Poco::Foundation Threads::Threads)
 if(VOW_BUILD_TESTS AND VOW_OPTIMIZED AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(vow_cli PRIVATE -O1 -Wno-maybe-uninitialized) # saves 40% of the compile time; nothing here is hot

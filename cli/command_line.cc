@@ -135,6 +135,7 @@ void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve
   add_status(app, context);
   add_participants(app, context);
   add_doctor(app, context);
+  add_check(app, context);
   add_audit(app, context);
   add_dump(app, context);
   add_backup(app, context);

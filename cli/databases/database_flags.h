@@ -1,4 +1,4 @@
-// The --db flag of `vow doctor`, `vow audit`, `vow recover`, `vow outbox` and `vow dump`.
+// The --db flag of `vow doctor`, `vow check`, `vow audit`, `vow recover`, `vow outbox` and `vow dump`.
 #pragma once
 
 #include <memory>

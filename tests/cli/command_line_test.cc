@@ -32,6 +32,7 @@ TEST(CommandLine, EverySubcommandHasHelpWithExample) {
                                                           {"search"},
                                                           {"agent"},
                                                           {"dump"},
+                                                          {"check", "endpoint"},
                                                           {"backup", "save"},
                                                           {"outbox", "list"},
                                                           {"outbox", "drop"},

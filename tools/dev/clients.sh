@@ -31,11 +31,14 @@ build_go_program() {
   go build -C participant-sdk/go/integration -race -o "$PWD/build/clients/conformance-go" ./conformance
 }
 
-build_sdk_programs() { # PRESET
+build_sdk_programs() { # PRESET TEST_PRESET
   need_mysql
   # In the tests of snapshots, C++ writes to the databases that the other SDKs read.
   if selects_sdk Cpp || selects '^conformance\.snapshots\.'; then
     required_step "build the C++ conformance program" need_cpp_bank "$1" || return
+  fi
+  if [ "$2" != quick ] && selects '\.EndpointExampleCpp\.'; then
+    required_step "build the payments example" need_program VOW_SHOP_PAYMENTS "$1" examples/order-payment/shop-payments || return
   fi
   if selects_sdk Python || selects '^python_sdk\.'; then need_python_sdk test; fi
   if selects_sdk Go || selects '^go_sdk\.'; then
@@ -69,7 +72,7 @@ test_clients() { # dev|quick|release FILTER
   if selects_guide Go; then need_go; fi
 
   required_step "build vow" need_vow "$build_preset" || return 0
-  if selects '^(conformance|mixed|messages|\w+_sdk)\.'; then build_sdk_programs "$build_preset" || return 0; fi
+  if selects '^(conformance|mixed|messages|\w+_sdk)\.'; then build_sdk_programs "$build_preset" "$1" || return 0; fi
   if selects '^agents\.'; then need_mysql; fi
   if selects '^(seata|mixed)\.'; then build_seata_programs "$1" || return 0; fi
   if selects_kafka "$1"; then
