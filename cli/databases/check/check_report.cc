@@ -23,6 +23,10 @@ std::string describe_table_change(const TableChange& change) {
 
 }  // namespace
 
+void CheckReport::note(const char* text) const {
+  if (!context_.as_json()) context_.out << text << "\n" << std::flush;
+}
+
 void CheckReport::pass(const char* check, const std::string& message, const TableChanges& tables) {
   add("ok", "ok", check, message, "", tables);
 }

@@ -15,6 +15,8 @@ class CheckReport {
  public:
   explicit CheckReport(const Context& context) : context_(context) {}
 
+  // Prints a line that is no result, and that JSON omits.
+  void note(const char* text) const;
   void pass(const char* check, const std::string& message, const TableChanges& tables = {});
   // Adds a reason why the run may have missed an escape.
   void warn(const char* check, const std::string& message, const std::string& remedy,

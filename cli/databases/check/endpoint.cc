@@ -37,6 +37,8 @@ struct EndpointFlags {
   bool seata = false;
   std::string wait = "3s";
   std::string timeout = "30s";
+
+  [[nodiscard]] bool expects_refusal() const { return expected_status >= 300; }
 };
 
 // The usual causes of changed tables, with their remedies.
@@ -133,8 +135,30 @@ std::pair<std::string, std::string> explain_status(const ServiceResponse& respon
     const auto field = [&](const char* name) { return problem->optValue<std::string>(name, ""); };
     return {fmt::format("{}: {} ({})", message, field("detail"), field("code")), field("remedy")};
   }
-  return {response.body.empty() ? message : fmt::format("{}: {}", message, response.body.substr(0, 300)),
-          "Correct the request with --data, --header or --method. To check a refusal, add --expect."};
+
+  const bool is_readable = !response.body.empty() && !response.body.starts_with('<');  // not HTML
+  return {
+      is_readable ? fmt::format("{}: {}", message, response.body.substr(0, 300)) : message,
+      response.status / 100 == 3
+          ? "A call in a transaction does not follow redirects. Check the URL's scheme and trailing slash."
+          : "Check the URL, --data, --header and the service's log. To check a refusal, add --expect."};
+}
+
+// Returns the prepared branches of a transaction that belong to this database.
+std::vector<PreparedBranch> branches_in(ParticipantDatabase& database, const std::string& xid,
+                                        bool is_seata) {
+  std::vector<PreparedBranch> branches = database.prepared();
+  std::erase_if(branches, [&](const PreparedBranch& branch) { return branch.id.xid != xid; });
+  if (database.kind() != DatabaseUrl::Kind::mysql || is_seata) return branches;
+
+  // MySQL lists the xa branches of the whole server. Only a branch's uncommitted marker reveals its database.
+  database.execute("SET SESSION TRANSACTION ISOLATION LEVEL READ UNCOMMITTED");
+  std::erase_if(branches, [&](const PreparedBranch& branch) {
+    const std::string marker =
+        fmt::format("SELECT 1 FROM vow_xa WHERE xid = '{}' AND nonce = {}", xid, branch.id.nonce);
+    return !branch.is_record && database.query(marker).rows.empty();
+  });
+  return branches;
 }
 
 class EndpointCheck {
@@ -156,7 +180,15 @@ class EndpointCheck {
     if (!check_quiet()) return report_.finish();
 
     check_rollback();
-    if (flags_.commit && !report_.has_failed()) check_commit();
+    if (report_.has_failed()) return report_.finish();
+
+    // An SDK may prepare a branch that has only read, so a prepared branch does not prove a write.
+    if (flags_.commit) {
+      check_commit();
+    } else if (!flags_.expects_refusal()) {
+      report_.note(
+          "\nA request that writes nothing also gets this far. To see what it writes, add --commit.");
+    }
     return report_.finish();
   }
 
@@ -215,6 +247,8 @@ class EndpointCheck {
 
   // Shows that the rolled-back request had something to undo in the tables that were compared.
   void check_commit() {
+    report_.note("\nThe same request, with a commit:");
+
     ServiceCall call(context_, request_, flags_.seata);
     const ServiceResponse response = send(call);
     if (!check_status(response) || !check_joined(response, find_branches(call.xid()))) return;
@@ -312,10 +346,9 @@ class EndpointCheck {
   [[nodiscard]] FoundBranches find_branches(const std::string& xid) const {
     FoundBranches found;
     for (const auto& database : databases_) {
-      const auto prepared =
-          with_database("list the prepared branches", *database, [&] { return database->prepared(); });
-      for (const PreparedBranch& branch : prepared) {
-        if (branch.id.xid != xid) continue;
+      const auto own = with_database("list the prepared branches", *database,
+                                     [&] { return branches_in(*database, xid, flags_.seata); });
+      for (const PreparedBranch& branch : own) {
         found.names.insert(branch.id.branch);
         found.has_local_commit |= branch.is_record;
       }
@@ -352,7 +385,7 @@ class EndpointCheck {
 };
 
 Exit check_endpoint(const Context& context, const EndpointFlags& flags) {
-  if (flags.commit && flags.expected_status != 0 && !is_success_status(flags.expected_status)) {
+  if (flags.commit && flags.expects_refusal()) {
     throw invalid_check_flag("--commit", "a request that is refused cannot commit");
   }
   return EndpointCheck(context, flags).run();

@@ -53,7 +53,7 @@ std::optional<std::vector<std::uint64_t>> read_row_checksums(ParticipantDatabase
   std::vector<std::uint64_t> rows;
   for (const auto& row : result.rows) {
     std::uint64_t sum = 0;
-    for (const auto& cell : row) sum = checksum(cell ? '=' + *cell : "null", sum);
+    for (const auto& value : row) sum = checksum(value ? '=' + *value : "null", sum);
     rows.push_back(sum);
   }
   std::ranges::sort(rows);
@@ -63,7 +63,7 @@ std::optional<std::vector<std::uint64_t>> read_row_checksums(ParticipantDatabase
 void add_checksums(ParticipantDatabase& database, const std::vector<std::string>& ignored,
                    const Checksums& if_locked, Checksums& all) {
   const sql::query_result listed = with_database("list the tables", database, [&] {
-    // A server's default may be READ UNCOMMITTED, which would show the rows of prepared branches.
+    // The session may be in READ UNCOMMITTED, which would show the rows of prepared branches.
     if (database.kind() == DatabaseUrl::Kind::mysql) {
       database.execute("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
     }

@@ -58,14 +58,16 @@ class Endpoint(ConformanceTest):
         work = {"xa": ["UPDATE account SET balance = balance WHERE id = 0"]}
         check_work(bank, service, work, "--commit").expect(INCONCLUSIVE, after_commit="changed no table")
 
-    @on_postgres
-    def test_each_database_of_a_nested_call_must_be_given(self, bank, first, second):
-        work = {"xa": [TRANSFER], "call": second.call({"xa": [TRANSFER]})}
-        check_work(bank, first, work).expect(INCONCLUSIVE, joined="Add --db")
+    def test_each_database_of_a_nested_call_must_be_given(self):
+        def scenario(bank, first, second):
+            work = {"xa": [TRANSFER], "call": second.call({"xa": [TRANSFER]})}
+            check_work(bank, first, work).expect(INCONCLUSIVE, joined="Add --db")
 
-        report = check_work(bank, first, work, "--commit", databases=[first.database, second.database]).expect(PASSED)
-        self.assertEqual([table["database"] for table in report.checks[-1]["tables"]],
-                         sorted([first.database.url, second.database.url]))
+            report = check_work(bank, first, work, "--commit", databases=[first.database, second.database]).expect(PASSED)
+            self.assertEqual([table["database"] for table in report.checks[-1]["tables"]],
+                             sorted([first.database.url, second.database.url]))
+
+        self.on_banks(scenario, self.sdk.xa_databases)
 
     @on_postgres
     def test_shared_branch_passes(self, bank, service, _):

@@ -9,7 +9,7 @@ from conformance.endpoint.fixture import FAILED, INCONCLUSIVE, PASSED, Report, c
 from conformance.fixture import ConformanceTest, background, servers
 from conformance.program import BALANCE, Database, inherited_environment
 from processes import BUILD, free_port, wait_until
-from servers import VOW, Sandbox
+from servers import VOW, Sandbox, output_of
 
 TOKEN = "--header=X-Service-Token: secret"
 AFFORDABLE, TOO_MUCH = '--data={"amount": 1}', '--data={"amount": 5000}'
@@ -43,7 +43,7 @@ class EndpointMistakesPython(ConformanceTest):
 
     def test_only_commit_changes_the_database(self):
         gain = self.database.gain()
-        self.check("/charge").expect(PASSED)
+        self.assertRegex(output_of(*self.command("/charge")), r"add --commit.\s+Verdict: passed")
         self.assertEqual(self.database.gain(), gain)
 
         body = self.sandbox.directory() / "body.json"
@@ -90,6 +90,7 @@ class EndpointMistakesPython(ConformanceTest):
 
     def test_unexpected_status_shows_the_response(self):
         self.check("/charge", data=TOO_MUCH).expect(FAILED, status="insufficient funds")
+        self.check("/charge/").expect(FAILED, status="does not follow redirects")
         check(self.cluster, f"http://{self.address}/charge", [self.database.url], AFFORDABLE).expect(FAILED, status="VOW-5063")
 
     def test_database_that_is_not_quiet(self):
