@@ -15,7 +15,7 @@ import (
 
 // Publish adds a message to the transaction in ctx, and returns its ID. `vow agent` delivers the message if and
 // only if that work commits. The messages of one topic and key arrive in order, so publish after the write that
-// a message describes. headers may be nil.
+// a message describes, or set [PublishOptions.LockKey]. headers may be nil.
 //
 // ctx must come from a transaction, or from a step, a compensation, a confirm, a cancel or [Resource.Local] on
 // this database. Inside a transaction of the application, such as an sql.Tx, use the adapter's method In.
@@ -24,6 +24,20 @@ import (
 func (r *Resource) Publish(ctx context.Context, topic, key string, payload []byte, headers map[string]string,
 ) (id string, err error) {
 	return Messenger{resource: r}.Publish(ctx, topic, key, payload, headers)
+}
+
+// PublishOptions configures a message.
+type PublishOptions struct {
+	// LockKey locks the topic and key until the work has committed or rolled back. The messages that are published
+	// with it are then in commit order, even if no write has taken a row's lock before.
+	LockKey bool
+}
+
+// PublishWith is like [Resource.Publish], with options.
+func (r *Resource) PublishWith(ctx context.Context, topic, key string, payload []byte, headers map[string]string,
+	options PublishOptions,
+) (id string, err error) {
+	return Messenger{resource: r}.PublishWith(ctx, topic, key, payload, headers, options)
 }
 
 // Once records that the consumer has handled the message with this ID, and reports whether this is the first
@@ -49,12 +63,26 @@ func NewMessenger(r *Resource, exec func(ctx context.Context, statement string) 
 // Publish is [Resource.Publish] in the application's transaction.
 func (m Messenger) Publish(ctx context.Context, topic, key string, payload []byte, headers map[string]string,
 ) (id string, err error) {
+	return m.PublishWith(ctx, topic, key, payload, headers, PublishOptions{})
+}
+
+// PublishWith is [Resource.PublishWith] in the application's transaction.
+func (m Messenger) PublishWith(ctx context.Context, topic, key string, payload []byte, headers map[string]string,
+	options PublishOptions,
+) (id string, err error) {
 	err = m.call(ctx, "Publish", func(ctx context.Context, w messageWriter) error {
 		if err := wire.CheckMessage(topic, key, payload, headers); err != nil {
 			return err
 		}
 		if w.db.Dialect == dialect.SQLite {
 			return errs.OutboxInSQLite.With(w.name)
+		}
+
+		// The lock must precede the insert, which gives the message its position.
+		if options.LockKey {
+			if err := w.lockKey(ctx, topic, key); err != nil {
+				return err
+			}
 		}
 
 		id, err = w.addToOutbox(ctx, topic, key, payload, headers)
@@ -170,6 +198,14 @@ func (w messageWriter) checkScope(ctx context.Context) error {
 		return err
 	}
 	return w.notAllowed("the context has no transaction, such as that of Client.Run or Local")
+}
+
+// lockKey locks the row of vow_fence that stands for the topic and key.
+func (w messageWriter) lockKey(ctx context.Context, topic, key string) error {
+	return w.write(ctx, "vow_fence", func(ctx context.Context, conn *sqlconn.Conn) error {
+		_, err := w.db.WriteFence(ctx, conn, w.db.TableName("vow_fence"), wire.KeyLockName(topic, key), 0)
+		return err
+	})
 }
 
 // addToOutbox inserts a valid message, and returns its ID.

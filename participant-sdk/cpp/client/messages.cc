@@ -32,6 +32,12 @@ std::string random_message_id() {
                      hex.substr(16, 4), hex.substr(20));
 }
 
+// Returns the name of the row of vow_fence that stands for a topic and key. It must be the same in all SDKs.
+std::string key_lock_name(std::string_view topic, std::string_view key) {
+  constexpr std::uint64_t slots = 250'000;
+  return fmt::format("outbox/{}", sql::fnv1a(fmt::format("{}/{}", topic, key)) % slots);
+}
+
 // Returns why a row that the callback inserts into `resource_name` would not share the outcome of its work,
 // or an empty string.
 std::string why_callback_cannot_insert(const sdk::CallbackContext* callback,
@@ -93,7 +99,8 @@ std::string resource::message_table(row_scope scope, row_request::kind operation
 }
 
 std::string resource::publish(row_scope scope, std::string_view topic, std::string_view key,
-                              std::string_view payload, const message_headers& attached) {
+                              std::string_view payload, const message_headers& attached,
+                              const publish_options& options) {
   try {
     scope.require_writable(name_, "publish()");
     const std::string reason = sdk::check_message(topic, key, payload, attached);
@@ -112,6 +119,13 @@ std::string resource::publish(row_scope scope, std::string_view topic, std::stri
     request.values["payload"] = payload;
     if (!stored.empty()) request.values["headers"] = sdk::encode_message_headers(stored);
     if (const std::string xid = scope.awaited_xid(); !xid.empty()) request.values["xid"] = xid;
+
+    // The lock must precede the insert, which gives the message its position.
+    if (options.lock_key) {
+      (void)access_row(scope, {.operation = row_request::kind::lock_key,
+                               .table = table_for(row_request::kind::fence),
+                               .key = {{"name", key_lock_name(topic, key)}}});
+    }
 
     // A trigger or a rule can discard the row without an error.
     const bool is_inserted = access_row(scope, request);

@@ -78,8 +78,13 @@ class Enlisted(Engine):
 
     cursor = connection
 
-    def publish(self, topic: str, key: str, payload: str | bytes, headers: dict[str, str] | None) -> str:
-        return str(self._call(lambda session: self._database.publish(topic, key, payload, headers, session=session)))
+    def publish(
+        self, topic: str, key: str, payload: str | bytes, headers: dict[str, str] | None, lock_key: bool
+    ) -> str:
+        def publish(session: Any) -> Any:
+            return self._database.publish(topic, key, payload, headers, session=session, lock_key=lock_key)
+
+        return str(self._call(publish))
 
     def once(self, consumer: str, id: str) -> bool:
         return bool(self._call(lambda session: self._database.once(consumer, id, session=session)))

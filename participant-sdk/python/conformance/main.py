@@ -130,8 +130,9 @@ class Bank:
 
     def publish(self, call: Json) -> str:
         payload = bytes.fromhex(call["payload_hex"]) if "payload_hex" in call else call["payload"]
+        lock_key = call.get("lock_key", False)
         with ignoring_errors(call.get("ignore")):
-            return self.database.publish(call["topic"], call["key"], payload, call.get("headers"))
+            return self.database.publish(call["topic"], call["key"], payload, call.get("headers"), lock_key=lock_key)
         return ""
 
     def once(self, call: Json) -> bool:

@@ -135,7 +135,8 @@ std::string publish(vow::resource& target, vow::row_scope scope, const Object& m
   }
   const std::string payload =
       message.has("payload_hex") ? from_hex(text(message, "payload_hex")) : text(message, "payload");
-  return target.publish(scope, text(message, "topic"), text(message, "key"), payload, headers);
+  return target.publish(scope, text(message, "topic"), text(message, "key"), payload, headers,
+                        {.lock_key = message.optValue("lock_key", false)});
 }
 
 // `db` is the handle of `target` in `scope`.

@@ -14,11 +14,16 @@ def base32(value, count):
     return "".join("0123456789abcdefghijklmnopqrstuv"[value >> 5 * index & 31] for index in reversed(range(count)))
 
 
+def fnv1a(text):
+    value = 0xcbf29ce484222325
+    for byte in text.encode():
+        value = (value ^ byte) * 0x100000001b3 % 2**64
+    return value
+
+
 def scope(cluster_id, resource):
     """Returns the key of a resource's rows in vow_xa and vow_expiry."""
-    value = 0xcbf29ce484222325
-    for byte in f"{cluster_id}.{resource}".encode():
-        value = (value ^ byte) * 0x100000001b3 % 2**64
+    value = fnv1a(f"{cluster_id}.{resource}")
     return value - 2**64 if value >= 2**63 else value
 
 

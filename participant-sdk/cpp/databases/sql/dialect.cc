@@ -61,12 +61,12 @@ std::string update_statement(const row_request& request, const Dialect& syntax,
 
 std::string statement_for(const row_request& request, const Dialect& syntax,
                           const std::string& version_column) {
-  if (request.is_message()) return message_statement(request, syntax);
-  if (request.operation == row_request::kind::fence) {
+  if (request.operation == row_request::kind::fence || request.operation == row_request::kind::lock_key) {
     return fmt::format("insert into {} (name, token) values ({}, {}) {}",
                        quote_table(request.table, syntax.quote), syntax.literal(request.key.at("name")),
                        request.version.text(), syntax.fence_upsert);
   }
+  if (request.is_message()) return message_statement(request, syntax);
 
   if (!request.has_version()) {
     return fmt::format(

@@ -37,6 +37,13 @@ class Transaction;
 /// The names and values of a message's headers.
 using message_headers = std::vector<std::pair<std::string, std::string>>;
 
+/// Options for one message.
+struct publish_options {
+  /// Locks the topic and key until the work has committed or rolled back. The messages that are published with
+  /// this option are then in commit order, even if no write has taken a row's lock before.
+  bool lock_key = false;
+};
+
 /// The scope of a row operation, publish() or once(): a transaction, or an action's callback identified by
 /// its branch_info.
 class VOW_EXPORT row_scope {
@@ -118,9 +125,10 @@ class VOW_EXPORT resource {
 
   /// Publishes a message, which a relay (relay.h) delivers at least once if the work commits, and otherwise
   /// never. Returns its ID. To receive the messages of a topic and key in commit order, publish after writing
-  /// or locking the row that they describe. `key` has 1 to 255 bytes of UTF-8, and `payload` at most 512 KiB.
+  /// or locking the row that they describe, or set publish_options::lock_key. `key` has 1 to 255 bytes of
+  /// UTF-8, and `payload` at most 512 KiB.
   std::string publish(row_scope scope, std::string_view topic, std::string_view key, std::string_view payload,
-                      const message_headers& attached = {});
+                      const message_headers& attached = {}, const publish_options& options = {});
   /// Records that `consumer` has processed the message `id`. Returns false if it has done so before, within
   /// 14 days; the caller must then skip the message's effect. Acknowledge the message only after the commit,
   /// even if it is a duplicate.

@@ -49,6 +49,7 @@ struct row_request {
     fence,        ///< locks or inserts the row and sets its token to `version`, unless the token is greater
     publish,      ///< inserts the row into vow_outbox, with `values`
     once,         ///< inserts the row into vow_inbox; the result is false if it exists
+    lock_key,     ///< same as fence, for the row that stands for the key of a message
   };
   kind operation = kind::lock;
   std::string table;  ///< may be schema-qualified, as in "shop.account"
@@ -58,8 +59,10 @@ struct row_request {
   std::map<std::string, std::string> values{};
   /// Returns whether the operation checks the row's version.
   [[nodiscard]] bool has_version() const { return operation == kind::expect || operation == kind::advance; }
-  /// Returns whether the operation writes to the outbox or the inbox.
-  [[nodiscard]] bool is_message() const { return operation == kind::publish || operation == kind::once; }
+  /// Returns whether the operation is a write of publish() or once().
+  [[nodiscard]] bool is_message() const {
+    return operation == kind::publish || operation == kind::once || operation == kind::lock_key;
+  }
 };
 
 }  // namespace vow

@@ -56,6 +56,7 @@ type messageCall struct {
 	Topic, Key, Payload string
 	PayloadHex          string `json:"payload_hex"`
 	Headers             map[string]string
+	LockKey             bool `json:"lock_key"`
 	Consumer, ID        string
 	Ignore              bool
 }
@@ -168,7 +169,8 @@ func (b *bank) execAll(ctx context.Context, statements []string) error {
 		var err error
 		if call, ok := parseMessageCall(statement, "-- publish "); ok {
 			payload := append([]byte(call.Payload), vow.Must(hex.DecodeString(call.PayloadHex))...)
-			message, err = b.resource.Publish(ctx, call.Topic, call.Key, payload, call.Headers)
+			options := vow.PublishOptions{LockKey: call.LockKey}
+			message, err = b.resource.PublishWith(ctx, call.Topic, call.Key, payload, call.Headers, options)
 			ignore = call.Ignore
 		} else if call, ok := parseMessageCall(statement, "-- once "); ok {
 			var first bool

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
+	"hash/fnv"
 	"maps"
 	"regexp"
 	"slices"
@@ -20,6 +21,8 @@ const (
 	maxHeaders      = 64
 	maxHeaderBytes  = 8 << 10
 	maxInboxBytes   = 128 // of a consumer, and of an ID
+
+	keySlots = 250_000 // must be the same in all SDKs
 )
 
 var (
@@ -28,6 +31,13 @@ var (
 	reservedHeaderPattern = regexp.MustCompile(`^(id$|traceparent$|tx[_-]xid$|ce[_-]|vow-)`)
 	traceparentPattern    = regexp.MustCompile(`^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$`)
 )
+
+// KeyLockName returns the name of the row of vow_fence that stands for a topic and key.
+func KeyLockName(topic, key string) string {
+	hash := fnv.New64a()
+	fmt.Fprintf(hash, "%s/%s", topic, key)
+	return fmt.Sprint("outbox/", hash.Sum64()%keySlots)
+}
 
 // invalidMessage returns the error for an argument of Publish or Once.
 func invalidMessage(format string, args ...any) error {

@@ -136,16 +136,19 @@ class DriverDatabase(Database[C]):
         """
         return current_work(self._resource).handle
 
-    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
+    def publish(
+        self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, lock_key: bool = False
+    ) -> str:
         """Adds a message to the current transaction, local transaction or callback, and returns its ID.
 
-        The relay delivers the message if and only if that work commits. Publish after the write that the message
-        describes, so that the messages of a key are in commit order. Any failure prevents the commit.
+        The relay delivers the message if and only if that work commits. For the messages of a key to be in commit
+        order, publish after the write that they describe, or pass `lock_key`, which makes the publishers of a topic
+        and key wait for each other's commit. Any failure prevents the commit.
         """
         with essential():
             require_transaction(self._resource, "publish()")
             work = current_work(self._resource)
-            return self._resource.messages.publish(work, work.guarded, topic, key, payload, headers)
+            return self._resource.messages.publish(work, work.guarded, topic, key, payload, headers, lock_key)
 
     def once(self, consumer: str, id: Key) -> bool:
         """Records that the consumer has handled the message, and returns false if it has done so before.

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from ._errors import fail
-from ._names import SEATA_HEADERS
+from ._names import SEATA_HEADERS, fnv1a
 
 Key = str | int | uuid.UUID | bytes
 Payload = str | bytes | bytearray | memoryview
@@ -19,6 +19,7 @@ _MAX_PAYLOAD_BYTES = 512 << 10
 _MAX_HEADERS = 64
 _MAX_HEADER_BYTES = 8 << 10
 _MAX_INBOX_BYTES = 128
+_KEY_SLOTS = 250_000  # must be the same in all SDKs
 _TOPIC = re.compile("[A-Za-z0-9._-]{1,249}")
 _HEADER_NAME = re.compile("[A-Za-z0-9._-]{1,64}")
 _CONTROL = re.compile("[\0-\x1f\x7f]")
@@ -45,6 +46,12 @@ def new_message(topic: str, key: Key, payload: Payload, headers: Headers) -> Mes
         payload=_checked_payload(payload),
         headers=_checked_headers(headers),
     )
+
+
+def key_lock_name(message: Message) -> str:
+    """Returns the name of the row of vow_fence that stands for the message's topic and key."""
+    slot = fnv1a(f"{message.topic}/{message.key}") % _KEY_SLOTS
+    return f"outbox/{slot}"
 
 
 def inbox_key(consumer: str, message_id: Key) -> tuple[str, str]:

@@ -248,10 +248,13 @@ class Session:
 
     terminate = close
 
-    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
+    def publish(
+        self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, lock_key: bool = False
+    ) -> str:
         """Publishes a message as a write of this session. The library must have sent its own changes before."""
         with self._essential():
-            return self._resource.messages.publish(self._work, self._write_message, topic, key, payload, headers)
+            messages = self._resource.messages
+            return messages.publish(self._work, self._write_message, topic, key, payload, headers, lock_key)
 
     def once(self, consumer: str, id: Key) -> bool:
         """Records a message as a write of this session, and returns false if it is a duplicate."""

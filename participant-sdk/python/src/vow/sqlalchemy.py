@@ -148,16 +148,35 @@ class EnlistedEngine(EnlistedDatabase):
         self._engine = engine
 
     @overload
-    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, session: _Writer) -> str: ...
+    def publish(
+        self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, session: _Writer, lock_key: bool = ...
+    ) -> str: ...
     @overload
     def publish(
-        self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, session: _AsyncWriter
+        self,
+        topic: str,
+        key: Key,
+        payload: Payload,
+        headers: Headers = None,
+        *,
+        session: _AsyncWriter,
+        lock_key: bool = ...,
     ) -> Coroutine[Any, Any, str]: ...
-    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, session: Any = None) -> Any:
+    def publish(
+        self,
+        topic: str,
+        key: Key,
+        payload: Payload,
+        headers: Headers = None,
+        *,
+        session: Any = None,
+        lock_key: bool = False,
+    ) -> Any:
         """Flushes the session, adds a message to its writes, and returns the message's ID.
 
         The relay delivers the message if and only if both the session and the transaction commit. `session` may also be
-        a connection. If it is asynchronous, await the result.
+        a connection. If it is asynchronous, await the result. `lock_key` makes the publishers of a topic and key wait
+        for each other's commit.
         """
 
         def publish(writer: orm.Session | Connection) -> str:
@@ -165,7 +184,7 @@ class EnlistedEngine(EnlistedDatabase):
             # flush rolls the session back, so the application may handle that error as it does without a message.
             if isinstance(writer, orm.Session):
                 writer.flush()
-            return self._session_of("publish()", writer).publish(topic, key, payload, headers)
+            return self._session_of("publish()", writer).publish(topic, key, payload, headers, lock_key=lock_key)
 
         return self._call("publish()", session, publish)
 

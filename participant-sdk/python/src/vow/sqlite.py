@@ -202,7 +202,9 @@ class SQLite(DriverDatabase[sqlite3.Connection]):
                 before=self._before_fork, after_in_parent=self._after_fork, after_in_child=self._forking.clear
             )
 
-    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
+    def publish(
+        self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, lock_key: bool = False
+    ) -> str:
         """Raises Misuse, because only the C++ SDK can run the relay beside an SQLite database."""
         with essential():
             raise fail("outbox_in_sqlite", self.name)

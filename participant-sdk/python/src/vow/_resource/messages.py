@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any, Protocol, TypeVar
 
 from .._errors import Error, fail
-from .._messages import Headers, Key, Payload, inbox_key, new_message
+from .._messages import Headers, Key, Payload, inbox_key, key_lock_name, new_message
 from .._tracing import current_traceparent
 from .connector import Connector
 from .tables import Tables
@@ -39,7 +39,7 @@ class Messages:
         self._without_stalling = without_stalling
 
     def publish(
-        self, work: Work[Any], execute: Execute, topic: str, key: Key, payload: Payload, headers: Headers
+        self, work: Work[Any], execute: Execute, topic: str, key: Key, payload: Payload, headers: Headers, lock: bool
     ) -> str:
         self._reject_try("publish()", work)
         message = new_message(topic, key, payload, headers)
@@ -47,8 +47,14 @@ class Messages:
         encoded = json.dumps(all_headers, separators=(",", ":")) if all_headers else None
 
         # The relay needs vow_fence too, and creates no table.
-        self._table("vow_fence")
+        fences = self._table("vow_fence")
         table = self._table("vow_outbox")
+
+        # The lock must precede the insert, which gives the message its position.
+        if lock:
+            lock_key = functools.partial(work.link.raise_fence, fences, key_lock_name(message), 0)
+            self._write(work, execute, "vow_fence", lock_key)
+
         insert = functools.partial(work.link.add_to_outbox, table, message, encoded, work.message_xid)
         self._write(work, execute, "vow_outbox", insert)
         return message.id

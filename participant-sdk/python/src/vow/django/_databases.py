@@ -105,13 +105,15 @@ class DjangoDatabase(EnlistedDatabase):
         # Borrow the connection of the request's thread. Django would never close that of another thread.
         return LocalScope(self._resource, self._client.loop, lambda begin: sync_to_async(begin)())
 
-    def publish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> str:
+    def publish(
+        self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, lock_key: bool = False
+    ) -> str:
         """Adds a message to the current transaction, local transaction or callback, and returns its ID.
 
         The relay delivers the message if and only if that work and the enclosing atomic blocks commit. Publish after
-        save(), so that the messages of a key are in commit order. Any failure prevents the commit.
+        save(), or pass `lock_key`, so that the messages of a key are in commit order. Any failure prevents the commit.
         """
-        return self._session_for("publish()").publish(topic, key, payload, headers)
+        return self._session_for("publish()").publish(topic, key, payload, headers, lock_key=lock_key)
 
     def once(self, consumer: str, id: Key) -> bool:
         """Records that the consumer has handled the message, and returns false if it has done so before.
@@ -121,9 +123,12 @@ class DjangoDatabase(EnlistedDatabase):
         """
         return self._session_for("once()").once(consumer, id)
 
-    def apublish(self, topic: str, key: Key, payload: Payload, headers: Headers = None) -> Coroutine[Any, Any, str]:
+    def apublish(
+        self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, lock_key: bool = False
+    ) -> Coroutine[Any, Any, str]:
         """Calls publish() from asynchronous code. The result must be awaited."""
-        return self.must_await("apublish()", lambda: sync_to_async(self.publish)(topic, key, payload, headers))
+        publish = sync_to_async(self.publish)
+        return self.must_await("apublish()", lambda: publish(topic, key, payload, headers, lock_key=lock_key))
 
     def aonce(self, consumer: str, id: Key) -> Coroutine[Any, Any, bool]:
         """Calls once() from asynchronous code. The result must be awaited."""
