@@ -181,6 +181,7 @@ func (s *snapshot) open(ctx context.Context) error {
 
 // finalError returns the Error for a failed attempt that must not be repeated, and otherwise nil.
 func (s *snapshot) finalError(ctx context.Context, err error) error {
+	var writer unheldWriter
 	switch {
 	case s.client.ctx.Err() != nil:
 		return errs.BadOptions.With(errs.ErrClosed, "create a new client")
@@ -192,6 +193,9 @@ func (s *snapshot) finalError(ctx context.Context, err error) error {
 		return beginFailure("snapshot", err)
 	case errors.Is(err, sqlconn.ErrReadOnly):
 		return errs.SnapshotRejected.With(err, "connect to the primary, because a replica can lag")
+	case errors.As(err, &writer):
+		return errs.SnapshotRejected.With(err, "correct the database's name, or add its others to DBOptions.Aliases; "+
+			"`vow tx show "+writer.xid+"` lists the resources")
 	case errors.Is(err, dialect.ErrCannotListBranches):
 		return errs.SnapshotRejected.With(err, "GRANT XA_RECOVER_ADMIN ON *.* TO the reader's user")
 	case session.HasCode(err, "not_found"):
@@ -213,6 +217,9 @@ func (s *snapshot) attempt(ctx context.Context) error {
 		if err := r.Begin(ctx); err != nil {
 			return r.Explain(err)
 		}
+		if err := s.checkWriters(ctx, r, leader.ClusterID); err != nil {
+			return err
+		}
 	}
 
 	granted, err := s.acquireHold(ctx, leader)
@@ -228,6 +235,22 @@ func (s *snapshot) attempt(ctx context.Context) error {
 	}
 
 	return inParallel(s.readers, func(r *database.Reader) error { return r.Explain(r.Mark(ctx)) })
+}
+
+// checkWriters fails if the database has a recent commit that the hold would not have paused.
+func (s *snapshot) checkWriters(ctx context.Context, r *database.Reader, cluster uint64) error {
+	xid, err := r.FindUnheldWriter(ctx, cluster, s.names)
+	if xid != "" {
+		return unheldWriter{xid: xid, reader: r.Name}
+	}
+	return r.Explain(err)
+}
+
+// unheldWriter is the cause of a rejection by checkWriters.
+type unheldWriter struct{ xid, reader string }
+
+func (w unheldWriter) Error() string {
+	return "transaction " + w.xid + " has written the database under a name that no reader has (" + w.reader + ")"
 }
 
 // awaitLeader waits only briefly, so that a denial of access ends the snapshot before its timeout.

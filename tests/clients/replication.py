@@ -90,6 +90,14 @@ class Pair:
         self.fail_primary(kind)
         self.promote()
 
+    def abandon_primary(self):
+        """Promotes the standby. The old primary runs until the next failover, fenced only by its lack of a standby."""
+        self._discard_demoted()
+        self._demoted = self.primary
+        self._address.disconnect()
+        self.promote()
+        wait_until("the old primary has lost its standby", lambda: not self._demoted.has_standby())
+
     def stale_standby(self):
         """Returns a copy of the primary that receives nothing more, like an asynchronous standby that lags."""
         stale = self.primary.new_standby()
@@ -105,9 +113,7 @@ class Pair:
     def fail_primary(self, kind="crash"):
         """Begins one of FAILOVERS. A stopped standby catches up only in the planned ones, `switchover` and `read_only`."""
         assert kind in FAILOVERS, kind
-        if self._demoted:
-            self._discard(self._demoted)
-            self._demoted = None
+        self._discard_demoted()
         if kind in ("switchover", "read_only"):
             self.start_standby()
 
@@ -145,6 +151,11 @@ class Pair:
 
     def _wait_for_standby(self):
         wait_until(f"the standby is connected; see {self.standby.process.log}", self.primary.has_standby)
+
+    def _discard_demoted(self):
+        if self._demoted:
+            self._discard(self._demoted)
+            self._demoted = None
 
     def _discard(self, server):
         server.process.kill()
@@ -272,7 +283,8 @@ class MysqlMember(SemiSynchronous, Mysql):
     _primary_prefix, _read_only = "rpl_semi_sync_source", "super_read_only"
     _follow = ("SET GLOBAL rpl_semi_sync_replica_enabled = ON;"
                "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = {port}, SOURCE_USER = 'root', "
-               "SOURCE_SSL = 0, SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 3600")
+               "SOURCE_SSL = 0, SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 3600, "
+               "SOURCE_HEARTBEAT_PERIOD = 1")
     _is_applied = "SELECT GTID_SUBSET('{Retrieved_Gtid_Set}', @@gtid_executed)"
 
 

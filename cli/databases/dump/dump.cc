@@ -39,8 +39,6 @@ namespace {
 // The longest pause that the coordinator allows, because mysqldump has to start within it.
 constexpr std::chrono::milliseconds dump_pause_limit{1'500};
 constexpr std::chrono::milliseconds dump_poll_interval{50};
-// Older commits under other names, or of other clusters, may come from services that no longer exist.
-constexpr std::int64_t recent_writer_ms = 5 * 60 * 1'000;
 constexpr const char* dump_error_prefix = "cannot dump the databases";
 
 struct DumpFlags {
@@ -146,16 +144,15 @@ vow::misuse snapshot_rejected(const std::string& cause, const std::string& remed
       {.code = "VOW-5088", .message = "cannot open a snapshot: " + cause, .remedy = remedy, .xid = {}});
 }
 
-// Throws if the database has a recent commit that the hold would not have paused.
+// Throws if the database has a recent commit that the hold would not have paused. Unlike the SDK's check, this
+// also rejects other clusters, and names that belong to another file of the dump.
 void require_all_writers(const NamedDatabase& target, std::uint32_t cluster_id) {
-  std::vector<std::int64_t> scopes;
-  for (const std::string& name : target.resources) scopes.push_back(sql::scope_of(cluster_id, name));
+  const auto database = participant_database(target.url);
+  const auto run = [&](const std::string& query) { return database->query(query); };
+  auto writers = sql::recent_writers(run, std::to_string(now_ms()));
+  for (const std::string& name : target.resources) writers.erase(sql::scope_of(cluster_id, name));
 
-  const std::string query = fmt::format(
-      "select max(xid) from vow_xa where deadline > {} and scope not in ({}) group by scope limit 100",
-      now_ms() - recent_writer_ms, fmt::join(scopes, ", "));
-  for (const auto& row : participant_database(target.url)->query(query).rows) {
-    const std::string text = sql::text(row.at(0));
+  for (const auto& [scope, text] : writers) {
     const std::optional<txn::Xid> xid = txn::parse_xid(text);
     if (!xid || xid->cluster_id == 0) continue;  // a one-phase commit
 

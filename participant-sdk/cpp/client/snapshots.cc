@@ -7,7 +7,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "common/types/xid.h"
 #include "participant-sdk/cpp/core/client_core.h"
+#include "participant-sdk/cpp/databases/sql/schema.h"
 #include "participant-sdk/cpp/databases/sql/session.h"
 #include "participant-sdk/cpp/support/errors.h"
 #include "participant-sdk/cpp/support/work_scope.h"
@@ -91,7 +93,11 @@ class SnapshotAttempt {
   // Opens a consistent snapshot in each database. Throws AttemptFailure, or the error that ends the call.
   void open(const wire::AcquireHoldRequest& request, Instant until) {
     await_leader(until);
-    for_each_part([&](Part& part) { part.transaction = part.source->begin(core_.clock().to_steady(until)); });
+    for_each_part([&](Part& part) {
+      const Instant timeout = core_.clock().to_steady(until);
+      part.transaction = part.source->begin(timeout);
+      require_held(part.transaction->recent_writers(timeout), request.resources);
+    });
 
     const wire::Hold hold = acquire(request, until);
     const Instant deadline = std::chrono::steady_clock::now() + options_.pause_limit;
@@ -161,6 +167,21 @@ class SnapshotAttempt {
       const auto* const known = dynamic_cast<const error*>(&cause);
       if (known != nullptr && !known->retryable()) throw;
       throw AttemptFailure(describe_reader(*part.source) + ": " + describe_read_error(cause));
+    }
+  }
+
+  // Throws if a database has a recent commit of the cluster that the hold would not have paused.
+  void require_held(std::map<std::int64_t, std::string> writers, const std::vector<std::string>& held) const {
+    const std::uint32_t cluster_id = session_.cluster_id();
+    for (const std::string& name : held) writers.erase(sql::scope_of(cluster_id, name));
+
+    for (const auto& [scope, text] : writers) {
+      const std::optional<txn::Xid> xid = txn::parse_xid(text);
+      if (!xid || xid->cluster_id != cluster_id) continue;
+      throw snapshot_rejected(
+          fmt::format("transaction {} has written the database under a name that no reader has", text),
+          fmt::format("give the reader each name of its database; `vow tx show {}` lists the resources",
+                      text));
     }
   }
 

@@ -1,9 +1,11 @@
 // The read-only transaction of a snapshot on MariaDB and MySQL.
 #include "participant-sdk/cpp/databases/sql/snapshot_reader.h"
 
+#include <set>
 #include <stdexcept>
 #include <utility>
 
+#include "participant-sdk/cpp/databases/mysql/branch_table.h"
 #include "participant-sdk/cpp/databases/sql/seata.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
 #include "participant-sdk/cpp/support/error_catalog.h"
@@ -23,6 +25,21 @@ class SnapshotTransaction final : public sql::ReadTransaction {
   static constexpr const char* isolation_sql = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY";
   static constexpr unsigned no_such_savepoint = 1305;
   static constexpr unsigned xa_resource_error = 1401;
+
+  std::map<std::int64_t, std::string> list_writers(sql::Session& session) override {
+    const auto run = [&](const std::string& query) { return session.run(query); };
+    const sql::query_result readable =
+        run("SELECT 1 FROM information_schema.columns WHERE table_schema = DATABASE() "
+            "AND table_name = 'vow_xa' AND FIND_IN_SET('select', privileges) LIMIT 1");
+
+    std::map<std::int64_t, std::string> writers;
+    if (!readable.rows.empty()) writers = sql::recent_writers(run, dialect.now);
+
+    // The queries have counted as the next transaction.
+    run("ROLLBACK AND NO CHAIN NO RELEASE");
+    run(isolation_sql);
+    return writers;
+  }
 
   std::vector<database::prepared_branch> list_seata_xa(sql::Session& session) override {
     std::vector<database::prepared_branch> listed;
@@ -51,6 +68,17 @@ class SnapshotTransaction final : public sql::ReadTransaction {
       throw sdk::snapshot_rejected("the server is read-only, and may be a replica",
                                    "connect the reader to the primary");
     }
+  }
+
+  bool lacks_standby(sql::Session& session) override {
+    // A server has at most one pair of these names.
+    const sql::query_result status = session.run(
+        "SHOW GLOBAL STATUS WHERE Variable_name IN ('Rpl_semi_sync_source_status', "
+        "'Rpl_semi_sync_source_clients', 'Rpl_semi_sync_master_status', 'Rpl_semi_sync_master_clients')");
+
+    std::set<std::string> values;
+    for (const auto& row : status.rows) values.insert(sql::text(row.at(1)));
+    return values.contains("ON") && values.contains("0");
   }
 
   void verify_and_roll_back(sql::Session& session) override {

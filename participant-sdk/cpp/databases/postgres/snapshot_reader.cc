@@ -4,6 +4,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "participant-sdk/cpp/databases/postgres/branch_table.h"
 #include "participant-sdk/cpp/databases/sql/seata.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
 #include "participant-sdk/cpp/support/error_catalog.h"
@@ -24,6 +25,23 @@ class SnapshotTransaction final : public sql::ReadTransaction {
   static constexpr const char* state_query =
       "select pg_is_in_recovery(), (extract(epoch from transaction_timestamp()) * 1000000)::bigint";
 
+  // Compares the names, because an ordinary user cannot see sync_state.
+  static constexpr const char* standby_query = R"(
+      select 1 from pg_catalog.pg_stat_replication, regexp_matches(
+        lower(current_setting('synchronous_standby_names')), '"[^"]*"|[^[:space:],()]+', 'g') as listed
+      where btrim(listed[1], '"') in ('*', lower(application_name)) limit 1)";
+
+  std::map<std::int64_t, std::string> list_writers(sql::Session& session) override {
+    const auto run = [&](const std::string& query) { return session.run(query); };
+    const sql::query_result readable =
+        run("select 1 where has_table_privilege(to_regclass('vow_xa'), 'select')");
+
+    std::map<std::int64_t, std::string> writers;
+    if (!readable.rows.empty()) writers = sql::recent_writers(run, dialect.now);
+    run("rollback and chain");  // the queries have taken a snapshot
+    return writers;
+  }
+
   std::vector<database::prepared_branch> list_seata_xa(sql::Session& session) override {
     auto listed = sql::list_seata_xa_in_postgres(session.driver());
 
@@ -39,6 +57,11 @@ class SnapshotTransaction final : public sql::ReadTransaction {
       throw sdk::snapshot_rejected("the server is a standby", "connect the reader to the primary");
     }
     started_at_us_ = sql::number(found.rows.at(0).at(1));
+  }
+
+  bool lacks_standby(sql::Session& session) override {
+    const sql::query_result names = session.run("select current_setting('synchronous_standby_names')");
+    return !sql::text(names.rows.at(0).at(0)).empty() && session.run(standby_query).rows.empty();
   }
 
   void verify_and_roll_back(sql::Session& session) override {

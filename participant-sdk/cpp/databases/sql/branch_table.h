@@ -9,6 +9,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -25,6 +26,11 @@ void validate_name(const preparation& id);
 
 // Function that runs a statement. Its exceptions propagate to the caller.
 using RunFunction = std::function<query_result(const std::string& sql)>;
+
+// Returns the xid of a marker of the last five minutes for each scope that has one. Older commits may come from
+// services that no longer exist. `now` is an expression for the Unix time in milliseconds.
+[[nodiscard]] std::map<std::int64_t, std::string> recent_writers(const RunFunction& run,
+                                                                 std::string_view now);
 
 // Implementation of record::rows for PostgreSQL, MariaDB and MySQL.
 class RecordRows final : public record::rows {

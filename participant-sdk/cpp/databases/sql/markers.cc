@@ -23,6 +23,26 @@ std::int64_t scope_of(std::uint32_t cluster_id, const std::string& resource) {
   return static_cast<std::int64_t>(fnv1a(fmt::format("{}.{}", cluster_id, resource)));
 }
 
+// Reads only the last row of each scope, because the table may have millions.
+std::map<std::int64_t, std::string> recent_writers(const RunFunction& run, std::string_view now) {
+  constexpr std::chrono::milliseconds max_age = std::chrono::minutes(5);
+
+  std::map<std::int64_t, std::string> writers;
+  std::string below;
+  while (true) {
+    const query_result last =
+        run(fmt::format("select scope, xid, deadline - {} from vow_xa where nonce <> 0 {} order by scope "
+                        "desc, deadline desc limit 1",
+                        now, below));
+    if (last.rows.empty()) return writers;
+
+    const auto& row = last.rows[0];
+    const std::int64_t scope = number(row.at(0));
+    if (number(row.at(2)) > -max_age.count()) writers.emplace(scope, text(row.at(1)));
+    below = fmt::format("and scope < {}", scope);
+  }
+}
+
 std::string marker_key(const std::string& resource, const preparation& id) {
   const txn::Xid xid = xid_of(id);
   return fmt::format("{}, {}, '{}', '{}'", scope_of(xid.cluster_id, resource), xid.deadline_ms(), id.xid,

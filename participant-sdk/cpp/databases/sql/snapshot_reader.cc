@@ -18,6 +18,11 @@ void run_with_deadline(Session& session, Instant deadline, const std::function<v
   session.clear_deadline();
 }
 
+// Gives up before a late deadline, so that time remains to find a new primary.
+Instant request_deadline(Instant deadline) {
+  return std::min<Instant>(deadline, std::chrono::steady_clock::now() + request_timeout);
+}
+
 std::unique_ptr<connection> connect_reader(ReaderState& state, Instant deadline) {
   try {
     auto conn = state.watchdog.connect(state.connect, deadline);
@@ -34,9 +39,13 @@ ReadTransaction::ReadTransaction(std::shared_ptr<ReaderState> state, const std::
                                  Instant deadline)
     : state_(std::move(state)),
       session_(connect_reader(*state_, deadline), state_->watchdog, Role::work, /*lock_timeout=*/{}) {
-  // Give up before a late deadline, so that time remains to find a new primary.
-  const Instant timeout = std::chrono::steady_clock::now() + request_timeout;
-  run_with_deadline(session_, std::min(deadline, timeout), [&] { session_.run(begin_sql); });
+  run_with_deadline(session_, request_deadline(deadline), [&] { session_.run(begin_sql); });
+}
+
+std::map<std::int64_t, std::string> ReadTransaction::recent_writers(Instant deadline) {
+  std::map<std::int64_t, std::string> writers;
+  run_with_deadline(session_, request_deadline(deadline), [&] { writers = list_writers(session_); });
+  return writers;
 }
 
 std::vector<seata_branch> ReadTransaction::prepared_seata_branches(Instant deadline) {
@@ -49,7 +58,15 @@ std::vector<seata_branch> ReadTransaction::prepared_seata_branches(Instant deadl
 }
 
 void ReadTransaction::open(Instant deadline) {
-  run_with_deadline(session_, deadline, [&] { take_snapshot(session_); });
+  run_with_deadline(session_, deadline, [&] {
+    take_snapshot(session_);
+
+    // A real primary may regain its standby, so another attempt follows.
+    if (lacks_standby(session_)) {
+      throw std::runtime_error(
+          "the server requires a synchronous standby and has none, so it may be a former primary");
+    }
+  });
 }
 
 void* ReadTransaction::begin_work() { return session_.begin_work(); }

@@ -4,6 +4,8 @@
 // state passes from one snapshot to the next. A failed attempt rolls back by closing that connection.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -28,6 +30,7 @@ struct ReaderState {
 // The base of the adapters' read transactions.
 class ReadTransaction : public read_transaction {
  public:
+  std::map<std::int64_t, std::string> recent_writers(Instant deadline) final;
   std::vector<seata_branch> prepared_seata_branches(Instant deadline) final;
   void open(Instant deadline) final;
   void* begin_work() final;
@@ -38,10 +41,14 @@ class ReadTransaction : public read_transaction {
   ReadTransaction(std::shared_ptr<ReaderState> state, const std::string& begin_sql, Instant deadline);
 
  private:
+  // Implements recent_writers(), and leaves the session as `begin_sql` did.
+  [[nodiscard]] virtual std::map<std::int64_t, std::string> list_writers(Session& session) = 0;
   // Lists Seata's prepared branches, and leaves the session as `begin_sql` did.
   [[nodiscard]] virtual std::vector<database::prepared_branch> list_seata_xa(Session& session) = 0;
   // Takes the snapshot. Throws misuse if the server is not a primary.
   virtual void take_snapshot(Session& session) = 0;
+  // Returns true if the server's commits must wait for a synchronous standby, and none is connected.
+  [[nodiscard]] virtual bool lacks_standby(Session& session) = 0;
   // Rolls back. Throws if the transaction is not the one of take_snapshot().
   virtual void verify_and_roll_back(Session& session) = 0;
 

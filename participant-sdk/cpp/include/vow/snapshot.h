@@ -14,6 +14,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <initializer_list>
 #include <map>
@@ -54,8 +55,8 @@ struct seata_branch {
 /// One database's part of one attempt to open a snapshot. Implemented by database adapters. The client calls
 /// the functions in the order below, possibly on different threads. The destructor ends the transaction.
 ///
-/// If prepared_seata_branches() or open() throws a vow::error that is not retryable, the snapshot fails with
-/// that error. After any other exception, the client starts a new attempt.
+/// If a function before begin_work() throws a vow::error that is not retryable, the snapshot fails with that
+/// error. After any other exception, the client starts a new attempt.
 class VOW_EXPORT read_transaction {
  public:
   using time_point = std::chrono::steady_clock::time_point;
@@ -65,6 +66,11 @@ class VOW_EXPORT read_transaction {
   read_transaction& operator=(const read_transaction&) = delete;
   virtual ~read_transaction() = default;
 
+  /// Returns the xid of a recent commit for each scope in vow_xa that has one, without opening the snapshot.
+  /// Returns nothing if the user cannot read that table. Called before commits are paused.
+  [[nodiscard]] virtual std::map<std::int64_t, std::string> recent_writers(time_point /*deadline*/) {
+    return {};
+  }
   /// Returns the XA branches of Seata's clients that are prepared, without opening the snapshot. Called while
   /// commits are paused, and only if the coordinator cannot confirm such a branch.
   [[nodiscard]] virtual std::vector<seata_branch> prepared_seata_branches(time_point deadline) = 0;

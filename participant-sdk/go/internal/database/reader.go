@@ -8,7 +8,12 @@ import (
 
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/sqlconn"
+	"vow.invalid/vow/internal/sqltext"
+	"vow.invalid/vow/internal/wire"
 )
+
+// recentWriterMs is the age above which a commit may come from a service that no longer exists.
+const recentWriterMs = 5 * 60_000
 
 // Reader is the part of a snapshot in one database.
 type Reader struct {
@@ -55,6 +60,56 @@ func (r *Reader) Begin(ctx context.Context) error {
 	}
 }
 
+// FindUnheldWriter returns the xid of a recent commit of the cluster whose resource is not among the held ones, or
+// "". It leaves the connection as Begin did.
+func (r *Reader) FindUnheldWriter(ctx context.Context, cluster uint64, held []string) (xid string, err error) {
+	if r.Server == nil {
+		return "", nil
+	}
+	writers, err := r.recentWriters(ctx)
+	if err != nil {
+		return "", fmt.Errorf("reading vow_xa failed: %w", err)
+	}
+
+	for _, name := range held {
+		delete(writers, wire.ResourceScope(cluster, name))
+	}
+	for _, text := range writers {
+		if x, _ := wire.ParseXID(text); x.Cluster == cluster {
+			xid = text
+		}
+	}
+
+	// The queries have taken a snapshot, so start the transaction again.
+	t := r.Dialect.Text()
+	return xid, r.conn.ExecAll(ctx, slices.Concat(t.Rollback, t.BeginSnapshot)...)
+}
+
+// recentWriters returns the xid of a recent marker for each scope that has one. It reads only the last row of each
+// scope.
+func (r *Reader) recentWriters(ctx context.Context) (map[int64]string, error) {
+	t := r.Dialect.Text()
+	readable, err := r.conn.Query(ctx, t.CanReadMarkers)
+	if err != nil || len(readable) == 0 {
+		return nil, err
+	}
+
+	writers := map[int64]string{}
+	for below := ""; ; {
+		rows, err := r.conn.Query(ctx, fmt.Sprintf("select scope, xid, deadline - %s from vow_xa where nonce <> 0 %s "+
+			"order by scope desc, deadline desc limit 1", t.Now, below))
+		if err != nil || len(rows) == 0 {
+			return writers, err
+		}
+
+		scope, xid, remainingMs := sqltext.Number(rows[0][0]), rows[0][1], sqltext.Number(rows[0][2])
+		if remainingMs > -recentWriterMs {
+			writers[scope] = xid
+		}
+		below = fmt.Sprint("and scope < ", scope)
+	}
+}
+
 // Open makes the database take its snapshot.
 func (r *Reader) Open(ctx context.Context, unconfirmed []UnconfirmedBranch) error {
 	if err := r.checkCommitted(ctx, unconfirmed); err != nil {
@@ -62,7 +117,7 @@ func (r *Reader) Open(ctx context.Context, unconfirmed []UnconfirmedBranch) erro
 	}
 
 	err := r.Dialect.OpenSnapshot(ctx, r.conn)
-	if errors.Is(err, sqlconn.ErrReadOnly) {
+	if errors.Is(err, sqlconn.ErrReadOnly) || errors.Is(err, sqlconn.ErrNoStandby) {
 		r.Pools.snapshots.Reset() // after a switchover, the idle connections lead to the old primary too
 	}
 	return err

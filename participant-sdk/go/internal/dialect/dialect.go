@@ -27,7 +27,7 @@ type Dialect interface {
 	// BeginLocal begins a local transaction, and returns the statements that verify that it is still intact.
 	BeginLocal(ctx context.Context, conn *sqlconn.Conn) (check string, err error)
 	// OpenSnapshot follows the statements BeginSnapshot, and fixes the data that the transaction sees. It fails
-	// with ErrReadOnly on a replica.
+	// with ErrReadOnly on a replica, and with ErrNoStandby on a server that may be a fenced former primary.
 	OpenSnapshot(ctx context.Context, conn *sqlconn.Conn) error
 	// Wrap turns the driver's error in one of the SDK's own operations into an Error.
 	Wrap(op Operation, subject string, err error) error
@@ -87,6 +87,7 @@ type Statements struct {
 	Rollback, MoveSavepoint              []string
 	BeginSnapshot                        []string // must not yet fix the data that the transaction sees
 	MarkSnapshot, CheckSnapshot          string   // the second fails outside the transaction that ran the first
+	CanReadMarkers                       string   // yields a row if vow_xa exists and the user may read it
 	Fence                                []string // with the table, the parameter for the name, and the token
 	RaiseBound                           string   // with the table, the scope and the cutoff
 	DeleteOldest                         string   // with the table, the condition, the column of the age and the count

@@ -84,6 +84,8 @@ var mysqlText = Statements{
 		"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY"},
 	MarkSnapshot:  "SAVEPOINT vow_snapshot",
 	CheckSnapshot: "RELEASE SAVEPOINT vow_snapshot",
+	CanReadMarkers: "SELECT 1 FROM information_schema.columns WHERE table_schema = DATABASE() " +
+		"AND table_name = 'vow_xa' AND FIND_IN_SET('select', privileges) LIMIT 1",
 	Fence: []string{`INSERT INTO %[1]s (name, token) VALUES (%[2]s, %[3]d)
 		ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)), uses = uses + 1`,
 		"SELECT 1 FROM %[1]s WHERE name = %[2]s AND token = %[3]d LIMIT 1 FOR UPDATE"},
@@ -421,8 +423,21 @@ func (mysql) OpenSnapshot(ctx context.Context, conn *sqlconn.Conn) error {
 
 	// MariaDB 12 reports the setting as a word.
 	row, err := conn.QueryRow(ctx, "SELECT @@global.read_only LIMIT 1")
-	if err == nil && row[0] != "0" && row[0] != "OFF" {
+	if err != nil {
+		return err
+	}
+	if row[0] != "0" && row[0] != "OFF" {
 		return sqlconn.ErrReadOnly
+	}
+
+	// A server has at most one pair of these names.
+	status, err := conn.Query(ctx, "SHOW GLOBAL STATUS WHERE Variable_name IN ('Rpl_semi_sync_source_status', "+
+		"'Rpl_semi_sync_source_clients', 'Rpl_semi_sync_master_status', 'Rpl_semi_sync_master_clients')")
+	has := func(value string) bool {
+		return slices.ContainsFunc(status, func(row []string) bool { return row[1] == value })
+	}
+	if err == nil && has("ON") && has("0") {
+		return sqlconn.ErrNoStandby
 	}
 	return err
 }

@@ -102,14 +102,15 @@ var postgresText = Statements{
 				duplicates bigint not null, primary key (consumer, id));
 			create index if not exists vow_inbox_created_at on vow_inbox (created_at)`},
 	},
-	Commit:        "commit",
-	Rollback:      []string{"rollback"},
-	MoveSavepoint: []string{"release savepoint vow_app; savepoint vow_app"},
-	BeginSnapshot: []string{"begin isolation level repeatable read read only"},
-	MarkSnapshot:  "set local vow.nonce = '1'", // pg_export_snapshot would reject a savepoint
-	CheckSnapshot: "select " + currentNonce,
-	Fence:         []string{upsertFence},
-	RaiseBound:    limitLockWait + upsertBound,
+	Commit:         "commit",
+	Rollback:       []string{"rollback"},
+	MoveSavepoint:  []string{"release savepoint vow_app; savepoint vow_app"},
+	BeginSnapshot:  []string{"begin isolation level repeatable read read only"},
+	MarkSnapshot:   "set local vow.nonce = '1'", // pg_export_snapshot would reject a savepoint
+	CheckSnapshot:  "select " + currentNonce,
+	CanReadMarkers: "select 1 where has_table_privilege(to_regclass('vow_xa'), 'select')",
+	Fence:          []string{upsertFence},
+	RaiseBound:     limitLockWait + upsertBound,
 	DeleteOldest: limitLockWait + `delete from %[1]s where ctid = any (array(
 		select ctid from %[1]s where %[2]s order by %[3]s limit %[4]d))`,
 	UpsertInbox: `insert into %s as i values (%s, %s, %s, 0)
@@ -468,9 +469,22 @@ func (postgres) ListSeataPrepared(ctx context.Context, conn *sqlconn.Conn) (ids 
 }
 
 func (postgres) OpenSnapshot(ctx context.Context, conn *sqlconn.Conn) error {
-	row, err := conn.QueryRow(ctx, "select pg_is_in_recovery()")
-	if err == nil && isTrue(row[0]) {
+	row, err := conn.QueryRow(ctx, "select pg_is_in_recovery(), current_setting('synchronous_standby_names')")
+	switch {
+	case err != nil:
+		return err
+	case isTrue(row[0]):
 		return sqlconn.ErrReadOnly
+	case row[1] == "":
+		return nil
+	}
+
+	// Compare the names, because an ordinary user cannot see sync_state.
+	standbys, err := conn.Query(ctx, `select 1 from pg_catalog.pg_stat_replication,
+		regexp_matches(lower(current_setting('synchronous_standby_names')), '"[^"]*"|[^[:space:],()]+', 'g') as listed
+		where btrim(listed[1], '"') in ('*', lower(application_name)) limit 1`)
+	if err == nil && len(standbys) == 0 {
+		return sqlconn.ErrNoStandby
 	}
 	return err
 }

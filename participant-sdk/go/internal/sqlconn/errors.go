@@ -17,6 +17,7 @@ var (
 	ErrTimedOut   = errors.New("the database did not respond in time")
 	ErrOldPrimary = errors.New("the connection was closed after a failover")
 	ErrReadOnly   = errors.New("the server is a standby or read-only")
+	ErrNoStandby  = errors.New("the server requires a synchronous standby and has none, so it may be a former primary")
 )
 
 // IsTimeout recognizes the deadlines of the SDK and of the kernel.

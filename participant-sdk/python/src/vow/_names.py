@@ -205,6 +205,12 @@ def fnv1a(text: str) -> int:
     return value
 
 
+@functools.lru_cache(1024)
+def scope(cluster_id: int, resource: str) -> int:
+    """Returns the signed 64-bit hash that separates the clusters and resources that share a table."""
+    return (fnv1a(f"{cluster_id}.{resource}") + 2**63) % 2**64 - 2**63
+
+
 def _xxh3(data: bytes, seed: int) -> int:
     """Returns XXH3_64bits_withSeed of 1 to 64 bytes."""
 

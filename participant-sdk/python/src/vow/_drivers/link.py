@@ -146,6 +146,7 @@ class Link(ABC, Generic[C]):
     MOVE_SAVEPOINT: ClassVar[str] = "release savepoint {0}; savepoint {0}"
     NOW: ClassVar[str]
     LIST_TABLES: ClassVar[str]  # returns the plain and the quoted name of each of the application's tables
+    CAN_READ_MARKERS: ClassVar[str]  # of a server: returns a row if vow_xa exists and the user may read it
     FROM_DUAL: ClassVar[str] = ""
     ON_CONFLICT: ClassVar[str] = "on conflict do nothing"
     RAISE_BOUND: ClassVar[str] = (
@@ -388,6 +389,10 @@ class Link(ABC, Generic[C]):
     @abstractmethod
     def open_snapshot(self) -> bool:
         """Takes the snapshot. Returns false if the server is a standby or read-only."""
+
+    def lacks_standby(self) -> bool:
+        """Returns true if the server's commits must wait for a synchronous standby, and none is connected."""
+        return False
 
     def mark_snapshot(self) -> None:
         """Leaves a mark that ends with the transaction."""

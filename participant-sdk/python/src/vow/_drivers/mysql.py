@@ -106,6 +106,10 @@ class MySQLLink(Link[C]):
         "SELECT table_name, CONCAT('`', REPLACE(table_name, '`', '``'), '`') FROM information_schema.tables "
         "WHERE table_schema = DATABASE() AND table_type = 'BASE TABLE'"
     )
+    CAN_READ_MARKERS = (
+        "SELECT 1 FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = 'vow_xa' "
+        "AND FIND_IN_SET('select', privileges) LIMIT 1"
+    )
     FROM_DUAL = "FROM DUAL"
     # INSERT IGNORE would take a shared lock, on which two callers deadlock.
     ON_CONFLICT = "ON DUPLICATE KEY UPDATE state=IF(LAST_INSERT_ID(1),vow_branch.state,NULL)"
@@ -364,6 +368,13 @@ class MySQLLink(Link[C]):
         self.send("START TRANSACTION WITH CONSISTENT SNAPSHOT")
         read_only = self.query("SELECT @@global.read_only LIMIT 1")[0][0]
         return read_only in (0, "OFF", b"OFF")  # an enumeration since MariaDB 12
+
+    def lacks_standby(self) -> bool:
+        rows = self.query(
+            "SHOW GLOBAL STATUS WHERE Variable_name IN ('Rpl_semi_sync_source_status', 'Rpl_semi_sync_source_clients', "
+            "'Rpl_semi_sync_master_status', 'Rpl_semi_sync_master_clients')"
+        )
+        return {_text(value) for _, value in rows} == {"ON", "0"}  # a server has one pair of these names
 
     def bypasses_snapshot(self, statement: object) -> bool:
         if not isinstance(statement, str | bytes):

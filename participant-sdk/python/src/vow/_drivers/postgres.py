@@ -34,6 +34,11 @@ _CHECK = "set constraints all immediate; set local session authorization default
 # The setting is empty, and the cast fails, if the application has ended the transaction.
 _NONCE = "pg_catalog.current_setting('vow.nonce')::bigint"
 _UTF8 = "pg_catalog.convert_from(%s, 'UTF8')"  # a text parameter that is independent of client_encoding
+# Compares the names, because an ordinary user cannot see sync_state.
+_FIND_STANDBY = """
+    select 1 from pg_catalog.pg_stat_replication,
+      regexp_matches(lower(current_setting('synchronous_standby_names')), '"[^"]*"|[^[:space:],()]+', 'g') as listed
+    where btrim(listed[1], '"') in ('*', lower(application_name)) limit 1"""
 _WAITS_FOR_OWN_BRANCH = """with locks as materialized (select * from pg_catalog.pg_locks)
   select 1 from locks w join pg_catalog.pg_prepared_xacts on transaction = w.transactionid
   where not w.granted and starts_with(gid, 'vow.{xid}.') and split_part(gid, '.', 3) <> '{branch}'
@@ -156,6 +161,7 @@ class PostgresLink(Link[C]):
         "select tablename::text, quote_ident(schemaname) || '.' || quote_ident(tablename) from pg_catalog.pg_tables "
         "where schemaname !~ '^(pg_|information_schema$)' and has_schema_privilege(schemaname, 'usage')"
     )
+    CAN_READ_MARKERS = "select 1 where has_table_privilege(to_regclass('vow_xa'), 'select')"
     DELETE_BATCH = "delete from {table} where ctid = any (array(select ctid from {rows}))"
     _notice_sources: set[str | None]  # filled by the listener that the driver's adopt() adds
 
@@ -398,6 +404,10 @@ class PostgresLink(Link[C]):
 
     def open_snapshot(self) -> bool:
         return not self.query("select pg_is_in_recovery()")[0][0]
+
+    def lacks_standby(self) -> bool:
+        [(names,)] = self.query("select current_setting('synchronous_standby_names')")
+        return bool(names) and not self.query(_FIND_STANDBY)
 
     def mark_snapshot(self) -> None:
         # Use no savepoint, because the application could not call pg_export_snapshot() in one.

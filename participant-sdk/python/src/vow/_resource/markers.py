@@ -12,14 +12,8 @@ from typing import Any
 
 from .._drivers.link import REQUEST_TIMEOUT, Link
 from .._errors import fail
-from .._names import Preparation, Xid, fnv1a
+from .._names import Preparation, Xid, scope
 from .tables import Tables
-
-
-@functools.lru_cache(1024)
-def scope(cluster_id: int, resource: str) -> int:
-    """Returns the signed 64-bit hash that separates the clusters and resources that share a table."""
-    return (fnv1a(f"{cluster_id}.{resource}") + 2**63) % 2**64 - 2**63
 
 
 def marker_key(preparation: Preparation, resource: str) -> str:

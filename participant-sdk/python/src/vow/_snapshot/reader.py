@@ -6,18 +6,20 @@ import contextlib
 import contextvars
 import functools
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from typing import Any, Generic, TypeVar, cast
 
 from .._drivers.bridge import Suspend
 from .._drivers.link import C, Guard, Link, SeataBranch
 from .._errors import Error, fail, misuse
+from .._names import Xid, scope
 from .._threads import EventLoop, Workers
 
 T = TypeVar("T")
 Names = str | Sequence[str]
 GiveBack = Callable[[bool], None]  # its argument is true if the connection can be reused
+_RECENT_WRITER_MS = 5 * 60_000  # older commits may come from services that no longer exist
 
 
 class Retry(Exception):
@@ -90,13 +92,40 @@ class Reading(Guard[C]):
         if self._give_back:
             self.link.shut_down()
 
-    def begin(self) -> None:
-        """Connects, and begins a transaction that has no snapshot yet."""
+    def begin(self, cluster_id: int, held: Collection[str]) -> None:
+        """Connects, and begins a transaction that has no snapshot yet. `held` has the names of all readers."""
         with self._opening():
             self.link, self._give_back = self.reader._borrow(self._loop)
             if not self.is_abandoned:
                 self.link.adopt()
+                if self.link.IS_SERVER:
+                    self._check_writers(cluster_id, held)
                 self.link.begin_snapshot()
+
+    def _check_writers(self, cluster_id: int, held: Collection[str]) -> None:
+        """Raises an error if the database has a recent commit of the cluster that the hold would not have paused."""
+        self.link.begin_snapshot()
+        writers = self._recent_writers() if self.link.query(self.link.CAN_READ_MARKERS) else {}
+        self.link.roll_back(None)  # the queries have taken a snapshot
+
+        held_scopes = {scope(cluster_id, name) for name in held}
+        for writer, xid in writers.items():
+            if writer not in held_scopes and Xid.parse(xid).cluster_id == cluster_id:
+                cause = f"transaction {xid} has written the database under a name that no reader has"
+                remedy = f"give the reader each name of its database; `vow tx show {xid}` lists the resources"
+                raise fail("snapshot_rejected", f"{cause} ({self.reader.name})", remedy)
+
+    def _recent_writers(self) -> dict[int, str]:
+        """Returns the xid of a recent marker for each scope that has one. Reads only the last row of each scope."""
+        writers = {}
+        select = f"select scope, xid, deadline - {self.link.NOW} from vow_xa where nonce <> 0"
+        below = ""
+        while rows := self.link.query(f"{select} {below} order by scope desc, deadline desc limit 1"):
+            [(writer, xid, remaining_ms)] = rows
+            if remaining_ms > -_RECENT_WRITER_MS:
+                writers[writer] = xid if isinstance(xid, str) else xid.decode()
+            below = f"and scope < {writer}"
+        return writers
 
     def open(self, unconfirmed: Sequence[Mapping[str, Any]]) -> None:
         """Takes the snapshot. Commits are paused meanwhile."""
@@ -105,10 +134,15 @@ class Reading(Guard[C]):
             if own:
                 self._check_finished([SeataBranch(branch["xid"], int(branch["branch_id"])) for branch in own])
             is_primary = self.link.open_snapshot()
+            is_fenced = is_primary and self.link.lacks_standby()
 
         if not is_primary:
             self.abandon()  # a new connection may reach the new primary
             raise fail("snapshot_rejected", f"{self.reader.name} is a standby or read-only", "connect to the primary")
+        if is_fenced:
+            self.abandon()
+            cause = "the server requires a synchronous standby and has none, so it may be a former primary"
+            raise Retry(f"{self.reader.name}: {cause}")
 
     def _check_finished(self, branches: Sequence[SeataBranch]) -> None:
         # Leave the transaction for the query. It would take the snapshot before the list is read, and a

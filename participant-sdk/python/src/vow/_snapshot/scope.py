@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import functools
 import secrets
 import threading
 import time
@@ -88,6 +89,7 @@ class SnapshotScope:
         self._loop = loop
         self._in_transaction = in_transaction
         self._readers = readers
+        self._names = [name for reader in readers for name in reader.names]
         self._timeout = timeout
         self._pause_limit = pause_limit
         self._allow_unknown = allow_unknown
@@ -195,7 +197,8 @@ class SnapshotScope:
     def _attempt(self, until: float) -> None:
         session = self._session(until)
         self._readings = [Reading(reader, self._loop) for reader in self._readers]
-        self._run(Reading.begin, min(_left(until), _MAX_CONNECT), "has not provided a connection in time")
+        begin = functools.partial(Reading.begin, cluster_id=session.cluster_id, held=self._names)
+        self._run(begin, min(_left(until), _MAX_CONNECT), "has not provided a connection in time")
         self._check_cancelled()
 
         grant = self._acquire(session, until)
@@ -231,7 +234,7 @@ class SnapshotScope:
         """Returns the grant. A hold whose grant is lost cannot be released, and expires."""
         wait_ms = round(min(_left(until), _MAX_WAIT) * 1000)
         request = {
-            "resources": [name for reader in self._readers for name in reader.names],
+            "resources": self._names,
             "limit_ms": round(self._pause_limit * 1000),
             "wait_ms": wait_ms,
             "allow_unknown": self._allow_unknown,
