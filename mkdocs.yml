@@ -69,6 +69,7 @@ nav:
       - develop/README.md
       - develop/transactions.md
       - develop/calling-services.md
+      - develop/checklist.md
       - develop/seata-services.md
       - develop/failure-handling.md
       - develop/tcc.md
