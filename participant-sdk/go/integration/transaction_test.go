@@ -251,7 +251,7 @@ func TestRunAndStartSagaFailInALocalTransaction(t *testing.T) {
 func TestTryDoesNotWaitForTheConnectionOfItsOwnBranch(t *testing.T) {
 	s := startService(t, vow.Config{})
 	address := vow.Must(url.Parse(newPostgres()))
-	address.RawQuery += "&pool_max_conns=1"
+	address.RawQuery = "pool_max_conns=1"
 	s.db = wrap(s.Client, uniqueName(), address.String())
 	defer s.Close()
 	reserve := vow.Must(registerReservation(background, s.db))

@@ -574,11 +574,13 @@ def test_hidden_lock_timeout_is_recorded(shop):
     def work():
         with contextlib.suppress(DBAPIError):
             shop.add(1, 10)
-        return vow.current().recorded_error().code
+        assert vow.current().recorded_error().code == "VOW-5023"
 
-    with create_engine(shop.url.replace("asyncpg", "psycopg")).connect() as blocker:
+    # Only on PostgreSQL does the session's rollback, which returns to a savepoint, count as handling the error.
+    outcome = contextlib.nullcontext() if shop.is_postgres else pytest.raises(vow.RolledBack, match="VOW-5023")
+    with create_engine(shop.url.replace("asyncpg", "psycopg")).connect() as blocker, outcome:
         blocker.execute(text(CREDIT))
-        assert shop.run(work) == "VOW-5023"
+        shop.run(work, max_attempts=1)
 
 
 @drivers(*ASYNCHRONOUS)

@@ -91,7 +91,9 @@ class _Link(Link[sqlite3.Connection]):
         self._path = path
         name = f"{Path(path).as_uri()}?mode=ro" if read_only else path
         try:
-            connection = sqlite3.connect(name, lock_timeout, isolation_level=None, check_same_thread=False, uri=True)
+            connection = sqlite3.connect(
+                name, timeout=lock_timeout, isolation_level=None, check_same_thread=False, uri=True
+            )
         except sqlite3.Error as error:
             raise fail("sqlite.cannot_use", path, error) from error
         super().__init__(connection, LinkOptions(lock_timeout))
