@@ -178,7 +178,8 @@ TEST_F(MysqlDeadlock, RollsBackWorkThatIgnoresIt) {
     EXPECT_EQ(try_run(db, "UPDATE accounts SET cents = 0 WHERE id = 2"), code::deadlock);
     take(db, 3);
   });
-  EXPECT_EQ(cause.code(), "VOW-5217");
+  EXPECT_EQ(cause.code(), "VOW-5023");
+  EXPECT_TRUE(cause.retryable());
   EXPECT_EQ(database_.cents(3), "100");
   EXPECT_EQ(rows_of(id), "0");
 }
