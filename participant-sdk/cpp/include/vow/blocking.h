@@ -13,7 +13,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "vow/decision.h"
+#include "vow/tx/decision.h"
 
 namespace vow {
 
@@ -57,7 +57,7 @@ concept fails_by_throwing = blocking<Function, Args...> &&
 template <class Function, class... Args>
 concept repeatable = std::invocable<const std::remove_reference_t<Function>&, Args...>;  // Remove `mutable`.
 
-/// The body of a transaction that may be retried, and whose result decides the outcome (see decision.h).
+/// The body of a transaction that may be retried, and whose result decides the outcome (see tx/decision.h).
 template <class Function, class... Args>
 concept transaction_body =
     blocking<Function, Args...> && repeatable<Function, Args...> &&

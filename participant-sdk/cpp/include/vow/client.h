@@ -207,7 +207,7 @@ class VOW_EXPORT client {
   /// transaction (see retry). If the last attempt fails in that way, throws a retryable vow::rolled_back
   /// instead of the driver's exception.
   ///
-  /// The result of `body` can request a rollback too (see decision.h). `body` must not move from the variables
+  /// The result of `body` can request a rollback too (see tx/decision.h). `body` must not move from the variables
   /// that it captures, because a retry would find them empty. It cannot be `mutable` or a coroutine, or return a
   /// future (see blocking.h).
   ///

@@ -11,10 +11,10 @@
 
 #include "vow/blocking.h"
 #include "vow/call.h"
-#include "vow/decision.h"
 #include "vow/export.h"
 #include "vow/lock.h"
 #include "vow/saga.h"
+#include "vow/tx/decision.h"
 
 namespace vow {
 

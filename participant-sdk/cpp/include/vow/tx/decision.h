@@ -1,5 +1,5 @@
 /// @file
-/// How the result of a transaction's body decides between commit and rollback.
+/// The results with which a transaction's body commits or rolls back.
 ///
 /// @code
 /// const bool is_sold = client.run("buy", [&](vow::tx& tx) {
