@@ -21,5 +21,7 @@ var (
 	order        Order
 	payload      []byte
 	charge       func(context.Context, Order) error
+	placeOrder   func(context.Context) error
+	withTenant   func(context.Context, string) context.Context
 	store        struct{ New func(any) any } // the package that sqlc generates
 )

@@ -1,4 +1,5 @@
 """The application of docs/develop/python/databases.md."""
+from contextvars import ContextVar
 from typing import Annotated, Any
 
 import httpx
@@ -15,6 +16,7 @@ app: FastAPI
 payments: httpx.Client
 engine: Any
 orders = billing = vow.sqlalchemy.enlist(vow.Client(), "orders", engine)
+TENANT: ContextVar[str]
 Charge: Any
 Invoice: Any
 Order: Any
