@@ -109,7 +109,8 @@ def cpp_verdict_case(label, entry, retryable):
 
 def cpp_verdict_errors(catalog):
     # The first switch has no default, so that a reason without an entry does not compile.
-    body = ["VerdictError verdict_error(Verdict verdict, Reason reason) {", "  switch (reason) {"]
+    body = ["// NOLINTNEXTLINE(readability-function-size): a table",
+            "VerdictError verdict_error(Verdict verdict, Reason reason) {", "  switch (reason) {"]
     for reason in catalog.reasons():
         body += cpp_verdict_case(f"Reason::{reason.name}", reason, reason.retryable)
     body += ["    case Reason::none:", "      break;", "  }", "", "  switch (verdict) {"]

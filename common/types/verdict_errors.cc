@@ -4,6 +4,7 @@
 
 namespace vow::txn {
 
+// NOLINTNEXTLINE(readability-function-size): a table
 VerdictError verdict_error(Verdict verdict, Reason reason) {
   switch (reason) {
     case Reason::requested:

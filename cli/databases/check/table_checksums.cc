@@ -73,7 +73,7 @@ void add_checksums(ParticipantDatabase& database, const std::vector<std::string>
   for (const auto& row : listed.rows) {
     const std::string schema = sql::text(row.at(0));
     const std::string name = sql::text(row.at(1));
-    const std::string full_name = schema.empty() ? name : schema + '.' + name;
+    const std::string full_name = schema.empty() ? name : fmt::format("{}.{}", schema, name);
     const bool is_outbox = name == sql::outbox_schema.name;
     const bool is_internal = std::ranges::count(sql::table_schemas, name, &sql::TableSchema::name) > 0;
     const bool is_ignored = std::ranges::any_of(ignored, [&](const std::string& pattern) {
@@ -98,9 +98,10 @@ void add_checksums(ParticipantDatabase& database, const std::vector<std::string>
 
     const Checksums::key_type key(database.redacted_url(), full_name);
     if (!rows && !if_locked.contains(key)) throw unreadable("a transaction has locked it");
+    if (!rows) rows = if_locked.at(key).rows;
 
     TableChecksums& table = all[key];
-    table.rows = rows ? *std::move(rows) : if_locked.at(key).rows;
+    table.rows = *std::move(rows);
     if (is_outbox) table.kind = TableKind::outbox;
     if (!sql::is_true(row.at(3))) table.kind = TableKind::without_transactions;
   }
