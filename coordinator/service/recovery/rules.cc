@@ -46,6 +46,18 @@ std::string_view operator_reason(const txn::Response& outcome, std::uint64_t exp
   return is_abandoned ? name(outcome.verdict) : std::string_view();
 }
 
+// Returns the cause if finishing a decided branch has failed or is overdue. Before the deadline, age alone does not
+// make a commit overdue, because a long transaction may have been decided just now.
+std::optional<StuckCause> why_unfinished(const wire::FoundBranch& found, const Ruling& ruling,
+                                         bool is_expired) {
+  if (!found.error.empty()) return StuckCause{StuckCause::Kind::finish_failed};
+
+  const bool is_overdue =
+      ruling.age_ms >= overdue_branch_ms && (is_expired || ruling.action == wire::RecoveryAction::rollback);
+  if (is_overdue) return StuckCause{StuckCause::Kind::overdue};
+  return std::nullopt;
+}
+
 }  // namespace
 
 Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& request,
@@ -113,15 +125,7 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
   }
   if (is_open || verdict == txn::Verdict::wrong_cluster) return ruling;
 
-  // Report the branch as stuck if finishing it has failed or is overdue. Before the deadline, age alone does
-  // not make a commit overdue, because a long transaction may have been decided just now.
-  const bool is_overdue =
-      age_ms >= overdue_branch_ms && (is_expired || ruling.action == wire::RecoveryAction::rollback);
-  if (!found.error.empty()) {
-    ruling.stuck = StuckCause{StuckCause::Kind::finish_failed};
-  } else if (is_overdue) {
-    ruling.stuck = StuckCause{StuckCause::Kind::overdue};
-  }
+  ruling.stuck = why_unfinished(found, ruling, is_expired);
   return ruling;
 }
 
