@@ -41,7 +41,7 @@ class CoordinatorTimeout : public ::testing::Test {
     cluster_.stop();
     const without_transaction independent;
     ASSERT_TRUE(
-        eventually([&] { return code_of([&] { return app_.begin("see", {.timeout = 1ms}); }) != ""; }));
+        eventually([&] { return !code_of([&] { return app_.begin("see", {.timeout = 1ms}); }).empty(); }));
   }
   void exceed_timeout() {
     lose_session();
