@@ -192,7 +192,10 @@ Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from
   for (wire::Vote& vote : from.votes) {
     if (vote.xid != from.xid)
       return Failure{fmt::format("votes[{}].xid: expected the xid of the transaction", to.votes.size())};
-    to.votes.push_back(*from_wire(vote));
+
+    auto converted = from_wire(vote);
+    if (!converted) return Failure{fmt::format("votes[{}]: {}", to.votes.size(), converted.error())};
+    to.votes.push_back(*std::move(converted));
   }
 
   // Convert the saga step that this transaction executes.
