@@ -102,6 +102,10 @@ std::vector<InvalidCase> other_invalid_requests() {
       {"unknown_within", "POST", transaction("/commit"),
        R"({"preparations":[{"branch":"a","nonce":1,"nonse":2}]})",
        "preparations[0]: unknown field \"nonse\"; did you mean \"nonce\"?"},
+      {"vote_within", "POST", transaction("/commit"),
+       R"({"preparations":[],"votes":[{"xid":")" + to_string(FakeCoordinator::some_xid()) +
+           R"(","branch":"a","nonce":1,"resource":"db","vote_kind":"prepared","needs_instance":true}]})",
+       "votes[0]: a vote with needs_instance must have the table_id of its database"},
       {"no_list", "POST", transaction("/commit"), R"({"preparations":{}})",
        "preparations: expected a list of at most 10000 elements, got an object"},
       {"no_element", "POST", transaction("/commit"), R"({"preparations":[3]})",
