@@ -14,6 +14,7 @@ RULES = [
     # Relations between fields
     r"expected both branch and nonce",
     r"expected the xid of the transaction",
+    r"must have the table_id of its database",
     r"^branch: expected a branch name",
     r"is listed more than once|addresses can be declared",
     # Sagas
@@ -30,6 +31,7 @@ RULES = [
     r"lacks an epoch of term|expected an ID from save_snapshot|is already in use for",
     r"has not completed \d+ steps|has a fixed list of steps|waits for the signal",
     r"whose history was lost|has no step|cannot change now|already has the requested|is not a declared member",
+    r"is still served|still has a prepared branch",
 ]
 
 
