@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import functools
-import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, ClassVar, Generic, TypeVar
 
@@ -51,11 +50,10 @@ class LimitedStream:
         self._stream.close()
 
 
-class BaseTransport(Generic[T]):
-    """The implementation of vow.httpx.Transport and vow.httpx2.Transport."""
-
+class _Transport(Generic[T]):
     _library: Any
-    _stream_type: ClassVar[type[LimitedStream]]
+    _default_transport: ClassVar[str]  # the name of a class in the library
+    _new_lock: ClassVar[Callable[[], Any]]
 
     def __init__(
         self,
@@ -66,11 +64,19 @@ class BaseTransport(Generic[T]):
         mode: TransportMode = "supports",
         factory: Callable[[], T] | None = None,
     ) -> None:
-        library = self._library
+        default = getattr(self._library, self._default_transport)
         self._caller = Caller(hosts, sticky_hosts, seata_hosts, mode)
-        self._factory = factory or functools.partial(library.HTTPTransport, verify=library.create_ssl_context())
+        self._factory = factory or functools.partial(default, verify=self._library.create_ssl_context())
         self._transport: Any = self._factory()
-        self._sticky = StickyPools[Any, threading.Lock](new_lock)
+        self._sticky = StickyPools[Any, Any](type(self)._new_lock)
+
+
+class BaseTransport(_Transport[T]):
+    """The implementation of vow.httpx.Transport and vow.httpx2.Transport."""
+
+    _default_transport = "HTTPTransport"
+    _new_lock = new_lock
+    _stream_type: ClassVar[type[LimitedStream]]
 
     def handle_request(self, request: Any) -> Any:
         _check_library(self._library, request)
@@ -93,25 +99,11 @@ class BaseTransport(Generic[T]):
             transport.close()
 
 
-class BaseAsyncTransport(Generic[T]):
+class BaseAsyncTransport(_Transport[T]):
     """The same as BaseTransport, for an asynchronous client."""
 
-    _library: Any
-
-    def __init__(
-        self,
-        hosts: Iterable[str] = (),
-        *,
-        sticky_hosts: Iterable[str] = (),
-        seata_hosts: Iterable[str] = (),
-        mode: TransportMode = "supports",
-        factory: Callable[[], T] | None = None,
-    ) -> None:
-        library = self._library
-        self._caller = Caller(hosts, sticky_hosts, seata_hosts, mode)
-        self._factory = factory or functools.partial(library.AsyncHTTPTransport, verify=library.create_ssl_context())
-        self._transport: Any = self._factory()
-        self._sticky = StickyPools[Any, asyncio.Lock](asyncio.Lock)
+    _default_transport = "AsyncHTTPTransport"
+    _new_lock = asyncio.Lock
 
     async def handle_async_request(self, request: Any) -> Any:
         _check_library(self._library, request)
