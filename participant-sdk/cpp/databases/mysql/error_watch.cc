@@ -1,6 +1,5 @@
 #include "participant-sdk/cpp/databases/mysql/error_watch.h"
 
-#include <algorithm>
 #include <cctype>
 #include <map>
 #include <mutex>
@@ -29,14 +28,28 @@ Watches& watches() {
   return instance;
 }
 
+// Returns the statement's words in lower case, separated by spaces, without literals and quoted identifiers.
+std::string unquoted_words(std::string_view statement) {
+  std::string words;
+  char open_quote = 0;
+  for (std::size_t i = 0; i < statement.size(); ++i) {
+    const char c = statement[i];
+    if (open_quote != 0) {
+      if (c == '\\' && open_quote != '`') ++i;
+      if (c == open_quote) open_quote = 0;
+      continue;
+    }
+
+    if (c == '\'' || c == '"' || c == '`') open_quote = c;
+    const auto byte = static_cast<unsigned char>(c);
+    words += std::isalnum(byte) != 0 || c == '_' ? static_cast<char>(std::tolower(byte)) : ' ';
+  }
+  return words;
+}
+
 // Returns true if the statement has NOWAIT or WAIT n, whose failure MariaDB reports as a lock wait timeout.
 bool has_own_lock_timeout(std::string_view statement) {
-  std::string text(statement);
-  std::ranges::transform(text, text.begin(), [](unsigned char c) {
-    return std::isalnum(c) != 0 || c == '_' ? static_cast<char>(std::tolower(c)) : ' ';
-  });
-
-  std::istringstream words(text);
+  std::istringstream words(unquoted_words(statement));
   std::string previous;
   for (std::string word; words >> word; previous = word) {
     if (word == "nowait" || (previous == "wait" && std::isdigit(word.front()) != 0)) return true;
