@@ -203,6 +203,18 @@ def test_later_session_sees_new_rows_unless_the_engine_has_a_level(shop, level, 
 
 
 @drivers("mysql+pymysql")
+def test_branch_keeps_the_serializable_level_of_its_connection(shop):
+    shop.enlist(connect_args={"init_command": "set session transaction isolation level serializable"})
+
+    def read_locks_the_row():
+        with shop.session() as session:
+            session.get(Account, 1)
+            return shop.server.query(shop.name, "select id from account where id = 1 for update skip locked")
+
+    assert not shop.run(read_locks_the_row)
+
+
+@drivers("mysql+pymysql")
 def test_session_can_request_only_the_level_of_its_branch(shop):
     def request(level):
         with shop.session() as session:

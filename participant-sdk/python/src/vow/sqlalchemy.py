@@ -374,7 +374,8 @@ def _branch_isolation(dialect: Dialect) -> str | None:
     """Returns the isolation level of the engine's branches."""
     level = _configured_isolation(dialect)
     if dialect.name != "postgresql" and level in (None, "AUTOCOMMIT"):
-        return "READ COMMITTED"
+        # The server's default is REPEATABLE READ, so a stricter level is a choice on which the application may rely.
+        return "SERIALIZABLE" if dialect.default_isolation_level == "SERIALIZABLE" else "READ COMMITTED"
     return level or dialect.default_isolation_level
 
 
