@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"time"
 
+	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
@@ -203,7 +204,8 @@ const (
 	SignalSagaFinished SignalResult = "saga_finished"
 )
 
-// SignalSaga sends a signal to a saga. It is not part of a transaction in ctx.
+// SignalSaga sends a signal to a saga. It fails if ctx has a transaction, whose rollback would not withdraw the
+// signal.
 func (c *Client) SignalSaga(ctx context.Context, id, signal string, body any) (SignalResult, error) {
 	return c.signal(ctx, "/v1/sagas/"+url.PathEscape(id)+"/signals/"+url.PathEscape(signal), wire.Object{}, body)
 }
@@ -214,6 +216,15 @@ func (c *Client) SignalSagaByKey(ctx context.Context, name, key, signal string, 
 }
 
 func (c *Client) signal(ctx context.Context, path string, fields wire.Object, body any) (_ SignalResult, err error) {
+	if transactionOf(ctx) != nil || localOf(ctx) != nil {
+		err = errs.BadOptions.With("cannot signal a saga inside a transaction: it would take effect even after a rollback",
+			"send the signal after the commit, with vow.AfterCommit")
+		return "", database.PreventCommit(ctx, err)
+	}
+	if err := checkBypass(ctx, "Client.SignalSaga"); err != nil {
+		return "", err
+	}
+
 	fields["body"], err = sagaJSON("signal", body)
 	if err != nil {
 		return "", err

@@ -215,7 +215,11 @@ bool has_finished(const saga_status& status) {
 
 template <class Request>
 Request signal_request(const std::string& signal, const std::string& body) {
+  if (sdk::WorkScope::is_active()) {
+    sdk::WorkScope::reject(sdk::commits_alone("signal a saga", "send the signal after the commit"));
+  }
   if (body.size() > sdk::max_saga_request_bytes) throw sdk::saga_request_too_large("signal", body.size());
+
   Request request;
   request.signal = signal;
   if (!body.empty()) request.__set_body(body);

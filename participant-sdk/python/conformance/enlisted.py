@@ -3,6 +3,7 @@
 import contextlib
 import functools
 from collections.abc import Callable, Iterator
+from contextvars import ContextVar
 from typing import Any
 
 import vow
@@ -13,6 +14,13 @@ ASYNCPG_ARGUMENTS = {
     "prepared_statement_cache_size": 0,
     "prepared_statement_name_func": lambda: "",
 }
+
+TENANT: ContextVar[str | None] = ContextVar("tenant", default=None)
+
+
+def select_tenant(connection: Any, *_: object) -> None:
+    if tenant := TENANT.get():
+        connection.cursor().execute(f"SET application_name = {tenant}")
 
 
 class Engine:
@@ -64,9 +72,12 @@ class Enlisted(Engine):
     """The database, which also serves as its own connection and cursor."""
 
     def __init__(self, client: vow.Client, name: str, url: str, driver: str, **options: Any) -> None:
+        from sqlalchemy import event
+
         from vow.sqlalchemy import enlist
 
         super().__init__(client, url, driver)
+        event.listen(self._engine.pool, "checkout", select_tenant)
         if control_url := options.get("phase_two_connect"):
             options["phase_two_connect"] = Engine(client, control_url, driver)._original
         self._database = enlist(client, name, self._original, **options)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 import httpx
-from enlisted import Enlisted
+from enlisted import TENANT, Enlisted
 from httpx import HTTPTransport
 from opentelemetry import context, propagate, trace
 from opentelemetry.sdk.trace import TracerProvider
@@ -150,6 +150,8 @@ class Bank:
         self.execute(connection, output)
 
     def perform(self, work: Json) -> None:
+        if "tenant" in work:
+            TENANT.set(work["tenant"])
         if "xa" in work:
             with ignoring_errors(work.get("ignore")):
                 self.execute(self.database.connection(), work["xa"])
@@ -157,6 +159,9 @@ class Bank:
             self.transfer(work["tcc"])
         if "saga" in work:
             self.client.start_saga(work["saga"]["saga"], work["saga"]["input"])
+        if "signal" in work:
+            with contextlib.suppress(vow.Error):
+                self.signal(work["signal"])
         if "call" in work:
             self.call(work["call"])
         if "joined" in work:

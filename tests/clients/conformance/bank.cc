@@ -290,6 +290,12 @@ class Bank {
     if (work.has("tcc")) transfer_.value()(tx, to_json(work.get("tcc")));
     if (const auto saga = work.getObject("saga"))
       tx.start_saga(to_json(saga->get("saga")), to_json(saga->get("input")));
+
+    try {
+      if (const auto request = work.getObject("signal")) signal(*request);
+    } catch (const vow::error&) {  // The SDK must prevent the commit by itself.
+    }
+
     if (const auto call = work.getObject("call")) call_service(tx, *call, sticky);
     if (const auto next = work.getObject("then")) perform(tx, *next, sticky);
     if (work.optValue("fail", false)) throw std::runtime_error("the work failed as requested");

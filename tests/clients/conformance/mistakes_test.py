@@ -9,6 +9,7 @@ from conformance.fixture import (ConformanceTest, background, for_each_adapter, 
                                  on_databases, on_postgres)
 from conformance.program import ACCOUNTS
 from conformance.proxy import Message
+from conformance.sdks import GO
 from conformance.transfers import statements
 from processes import wait_until
 
@@ -20,7 +21,9 @@ PLACES = {"branch": ("xa", 0), "called branch": ("xa", 1), "shared branch": ("xa
           "try": ("tcc", 0), "called try": ("tcc", 1), "confirm": ("tcc", 1), "step": ("saga", 0)}
 
 # A statement whose error the program swallows. The pattern does not match its copy in a payload, which still has `{trace}`.
-IGNORED_UPDATE = f"-- ignore {{transfer}} trace-{{trace}}.\nUPDATE account SET reserved = 0 WHERE id = {OTHER_ACCOUNT}"
+# The literals must not pass for the application's own lock timeout.
+IGNORED_UPDATE = ("-- ignore {transfer} trace-{trace}.\n"
+                  f"UPDATE account SET reserved = 0 WHERE id = {OTHER_ACCOUNT} AND 'NOWAIT' <> 'WAIT 1'")
 IGNORED = rb"-- ignore (transfer\d+) trace-\w*\."
 
 
@@ -182,6 +185,41 @@ class Mistakes(ConformanceTest):
 
         self.on_banks(scenario, [name for name in MYSQL_FAMILY if name in self.sdk.xa_databases])
 
+    @on_postgres
+    def test_signal_in_a_transaction_is_rejected(self, bank, initiator, service):
+        journal = Journal(bank)
+        saga = initiator.post("/start", saga=initiator.name, input=[{"name": "go", "wait": True}], key="signalled")["id"]
+        signal = {"id": saga, "signal": "go", "body": None}
+
+        work = {"xa": [journal.write("signalled")], "signal": signal}
+        for place in (work, {"call": service.call(work)}):
+            response = initiator.post("/run", work=place, timeout_ms=30_000, attempts=1)
+            self.assert_outcome(response, "rolled_back")
+            self.assertIn("cannot signal a saga inside a transaction", response["message"])
+
+        self.assertEqual(initiator.post("/signal", **signal), {"result": "accepted"})
+        self.assertEqual(initiator.post("/wait", id=saga, timeout_ms=30_000)["state"], "completed")
+        self.assertEqual(journal.final(initiator) + journal.final(service), [])
+
+
+class PoolHooks(ConformanceTest):
+    """The hook of the application's pool selects the tenant of each connection."""
+
+    @on_postgres
+    def test_second_tenant_is_rejected(self, bank, initiator, _):
+        journal = Journal(bank)
+        record_tenant = journal.write("tenant").replace("'tenant'", "current_setting('application_name')")
+
+        def run(first, second):
+            work = {"tenant": first, "xa": [record_tenant], "then": {"tenant": second, "xa": [record_tenant], "ignore": True}}
+            return initiator.post("/run", work=work, timeout_ms=30_000, attempts=1)
+
+        self.assert_outcome(run("east", "east"), "committed")
+        rejected = run("west", "east")
+        self.assert_outcome(rejected, "rolled_back")
+        self.assertRegex(rejected["message"], "(?s)VOW-5068.*hook")
+        self.assertEqual(journal.final(initiator), ["east", "east"])
+
 
 class SessionLocks(ConformanceTest):
     """Only an ambient SDK sees all statements of the application."""
@@ -213,5 +251,7 @@ class SessionLocks(ConformanceTest):
 
 for_each_adapter(Mistakes)
 for_each_adapter(SessionLocks)
+for_each_adapter(PoolHooks)
+PoolHooks = for_each_sdk(PoolHooks, [GO])
 SessionLocks = for_each_ambient_sdk(SessionLocks)
 Mistakes = for_each_sdk(Mistakes)

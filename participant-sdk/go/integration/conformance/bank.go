@@ -18,6 +18,7 @@ import (
 	"time"
 
 	_ "github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/mattn/go-sqlite3"
@@ -28,9 +29,11 @@ import (
 )
 
 type work struct {
+	Tenant       string
 	XA           []string
 	TCC          *transfer
 	Saga         *struct{ Saga, Input json.RawMessage }
+	Signal       *request
 	Call         *call
 	Joined, Then *work
 	Ignore, Fail bool
@@ -148,7 +151,17 @@ func newPool(ctx context.Context, address string) *pgxpool.Pool {
 	config.MaxConns = 16
 	config.ConnConfig.ConnectTimeout = 5 * time.Second
 	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
+	config.PrepareConn = selectTenant
 	return vow.Must(pgxpool.NewWithConfig(ctx, config))
+}
+
+type tenantKey struct{}
+
+func selectTenant(ctx context.Context, conn *pgx.Conn) (isUsable bool, err error) {
+	if tenant, ok := ctx.Value(tenantKey{}).(string); ok {
+		_, err = conn.Exec(ctx, "SET application_name = "+tenant)
+	}
+	return true, err
 }
 
 func withoutResult[R any](exec func(context.Context, string, ...any) (R, error)) func(context.Context, string) error {
@@ -236,6 +249,10 @@ func runSaga(saga *vow.Saga, elements []sagaElement) (_ []json.RawMessage, err e
 }
 
 func (b *bank) perform(ctx context.Context, w work) error {
+	if w.Tenant != "" {
+		ctx = context.WithValue(ctx, tenantKey{}, w.Tenant)
+	}
+
 	if err := b.execAll(ctx, w.XA); err != nil && !w.Ignore {
 		return err
 	}
@@ -250,6 +267,10 @@ func (b *bank) perform(ctx context.Context, w work) error {
 		if _, err := b.client.StartSaga(ctx, w.Saga.Saga, w.Saga.Input, vow.SagaOptions{}); err != nil {
 			return err
 		}
+	}
+
+	if w.Signal != nil {
+		_, _ = b.signal(ctx, *w.Signal)
 	}
 
 	if w.Call != nil {

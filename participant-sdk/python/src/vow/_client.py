@@ -27,7 +27,7 @@ from ._snapshot.scope import SnapshotScope
 from ._steps import Step, finished
 from ._threads import EventLoop, Lazy, log, new_lock
 from ._transaction.attempt import CURRENT
-from ._transaction.context import in_transaction, reject_in_local
+from ._transaction.context import essential, in_transaction, reject_in_local
 from ._transaction.dependencies import guard_dependencies
 from ._transaction.initiator import Initiator
 from ._transaction.interface import Options, Transaction
@@ -334,8 +334,14 @@ class Client:
     def signal_saga(self, saga: str, signal: str, body: object = None, *, key: str | None = None) -> str:
         """Signals the saga with this ID or, with `key`, this name.
 
-        Returns "accepted", "duplicate", "timed_out" or "saga_finished".
+        Returns "accepted", "duplicate", "timed_out" or "saga_finished". Raises Misuse in a transaction, because a
+        rollback would not withdraw the signal.
         """
+        if in_transaction():
+            message = "cannot signal a saga inside a transaction: it would take effect even after a rollback"
+            with essential():
+                raise misuse(message, "send the signal after the commit, with vow.after_commit()")
+
         return _sagas.signal(self._runtime.coordinator, saga, signal, body, key)
 
     def wait_for_saga(self, saga: str, timeout: float = 60) -> SagaStatus:
