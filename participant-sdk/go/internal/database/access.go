@@ -72,6 +72,10 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 	if err := sqltext.CheckJoinable(statement, a.DB.Name, a.DB.Dialect.Text().SessionLocks); err != nil {
 		return PreventCommit(ctx, a.Fail(err))
 	}
+	statements := sqltext.Split(statement, a.DB.Dialect == dialect.MySQL)
+	if err := a.checkStatements(statements); err != nil {
+		return PreventCommit(ctx, a.Fail(err))
+	}
 	if err := a.checkHookInputs(ctx, tx); err != nil {
 		return PreventCommit(ctx, a.Fail(err))
 	}
@@ -109,6 +113,19 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 		return a.doUnblocked(ctx, tx, run)
 	}
 	return a.Do(ctx, run)
+}
+
+// checkStatements rejects SQL whose effect the database would not prevent, and a rollback could not undo.
+func (a *Access) checkStatements(statements []sqltext.Statement) error {
+	if a.snapshot != nil {
+		return nil // it is read-only, and verifies afterwards that it has not ended
+	}
+
+	if word := sqltext.FindControl(statements); word != "" {
+		return errs.BadOptions.With("cannot run "+word+" on "+a.DB.Name+" in a transaction of Vow",
+			"begin, commit and roll back through the library's methods, not with SQL")
+	}
+	return nil
 }
 
 // tracedStatement has no effect, even if it reaches a database outside Vow.

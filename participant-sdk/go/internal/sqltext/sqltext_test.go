@@ -46,3 +46,35 @@ func TestOnlyQueriesWithoutWritesOrLocksAreReads(t *testing.T) {
 		}
 	}
 }
+
+func TestControlIsFoundInAnyStatementButNotInLiterals(t *testing.T) {
+	for text, want := range map[string]string{
+		"-- done\ncommit and chain":                       "COMMIT",
+		"UPDATE t SET a = $1, b = $2;; END":               "END",
+		"SELECT 1; START TRANSACTION":                     "START",
+		"SELECT 1; PREPARE TRANSACTION 'a'":               "PREPARE",
+		`SELECT 'C:\'; ROLLBACK; -- '`:                    "ROLLBACK",
+		"DO $a$ BEGIN SELECT $$;$$; END $a$; ABORT":       "ABORT",
+		"DO $$ BEGIN NULL; END $$":                        "",
+		`SELECT '; commit', E'\'; commit' /* ; commit */`: "",
+		"SAVEPOINT a; ROLLBACK WORK TO a":                 "",
+		"PREPARE q AS SELECT CASE WHEN true THEN 1 END":   "",
+		"CREATE FUNCTION f() BEGIN ATOMIC SELECT 1; END":  "",
+	} {
+		if got := FindControl(Split(text, false)); got != want {
+			t.Errorf("the result for %q is %q", text, got)
+		}
+	}
+
+	for text, want := range map[string]string{
+		"SELECT 1 # it's\n; COMMIT; # '":          "COMMIT",
+		"SELECT /*! STRAIGHT_JOIN */ 1; BEGIN":    "BEGIN",
+		`SELECT '\'; commit' # ; commit`:          "",
+		"BEGIN NOT ATOMIC DO 1; BEGIN END; END":   "",
+		"IF @a THEN UPDATE t SET a = 1; END IF; ": "",
+	} {
+		if got := FindControl(Split(text, true)); got != want {
+			t.Errorf("the result for %q on MySQL is %q", text, got)
+		}
+	}
+}
