@@ -14,6 +14,7 @@ type local struct {
 	*database.Local
 	resource         *Resource
 	isTry, isConfirm bool // the callback is that part of a TCC action
+	fences           fenceSet
 }
 
 func localOf(ctx context.Context) *local {

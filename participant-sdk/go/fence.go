@@ -3,6 +3,7 @@ package vow
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"vow.invalid/vow/adapter"
 	"vow.invalid/vow/internal/database"
@@ -25,7 +26,24 @@ func (r *Resource) FenceToken(ctx context.Context, name string, token uint64) er
 	if err := r.raiseFence(ctx, name, token); err != nil {
 		return database.PreventCommit(ctx, err)
 	}
+
+	switch scope := scopeOf(ctx).(type) {
+	case *transaction:
+		scope.fences.add(name, token)
+	case *local:
+		scope.fences.add(name, token)
+	}
 	return nil
+}
+
+// fenceSet is the locks with which a transaction has fenced.
+type fenceSet struct{ tokens sync.Map }
+
+func (s *fenceSet) add(name string, token uint64) { s.tokens.Store(name, token) }
+
+func (s *fenceSet) has(lock *Lock) bool {
+	token, _ := s.tokens.Load(lock.name)
+	return token == lock.token
 }
 
 // raiseFence records the token in the transaction in ctx, and fails if the database has seen a later one.

@@ -38,6 +38,7 @@ type Lock struct {
 	ctx           context.Context
 	cancel        context.CancelCauseFunc
 	release       sync.Once
+	scope         any // of the context that has acquired it
 }
 
 // lease covers all locks of a process.
@@ -149,8 +150,9 @@ func (c *Client) keepRenewing(l *lease, ttl time.Duration, sent time.Time) {
 	}
 }
 
-// Lock acquires a named lock. ctx limits only the wait. The lock is independent of a transaction in ctx, so
-// acquire it before [Client.Run], and release it afterwards.
+// Lock acquires a named lock. ctx limits only the wait. Acquire the lock before [Client.Run], and release it
+// afterwards. If ctx has a transaction, a release before its end prevents the commit, unless the transaction has
+// called [Resource.Fence] with the lock. For a lock that is unrelated to the transaction, use [WithoutTransaction].
 //
 // The error matches [ErrLockTimeout] if another owner still holds the lock at the end of the wait.
 func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (lock *Lock, err error) {
@@ -171,6 +173,7 @@ func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (lo
 	for {
 		lock, err = c.requestLock(ctx, name, options, end)
 		if err == nil {
+			lock.scope = scopeOf(ctx)
 			return lock, nil
 		}
 		if err != errLeaseExpired {
@@ -297,6 +300,8 @@ func (l *Lock) Err() error {
 // seconds, the release continues in the background. Further calls do nothing.
 func (l *Lock) Unlock() {
 	l.release.Do(func() {
+		l.preventUnfencedCommit()
+
 		c := l.client
 		l.cancel(errors.New("it was released"))
 		c.mu.Lock()
@@ -316,4 +321,22 @@ func (l *Lock) Unlock() {
 			<-waiting.Done()
 		}
 	})
+}
+
+// preventUnfencedCommit fails the transaction that has acquired the lock, if that is still running. The next holder
+// would miss its writes. After a fence, the fence's row stays locked until the commit.
+func (l *Lock) preventUnfencedCommit() {
+	err := errs.BadOptions.With("the lock '"+l.name+"' was released before its transaction committed",
+		"fence with it first, or acquire it before the transaction; for an unrelated lock, use vow.WithoutTransaction")
+
+	switch scope := l.scope.(type) {
+	case *transaction:
+		if !scope.fences.has(l) {
+			scope.failUnlessFunctionFails(err)
+		}
+	case *local:
+		if !scope.fences.has(l) {
+			scope.Fail(err)
+		}
+	}
 }

@@ -28,6 +28,7 @@ type transaction struct {
 
 	enlisting sync.Mutex // held while an xa branch begins
 	symptoms  symptoms
+	fences    fenceSet
 
 	// mayHaveRegistered means that a vote may have added a branch to the registered transaction.
 	mayHaveRegistered atomic.Bool
@@ -190,6 +191,16 @@ func (t *transaction) Fail(err error) {
 	defer t.mu.Unlock()
 	if t.state == working {
 		t.record(err)
+	}
+}
+
+// failUnlessFunctionFails prevents the commit, but leaves an error of the function unchanged. It is for a mistake
+// that cannot have caused that error.
+func (t *transaction) failUnlessFunctionFails(err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.state == working {
+		t.failure = cmp.Or(t.failure, err)
 	}
 }
 
