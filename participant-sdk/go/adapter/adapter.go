@@ -42,8 +42,8 @@ type HeldConn struct {
 // Access is the application's right to use a connection, which ends when the function of its transaction returns.
 type Access interface {
 	// Run calls send, which must run the statement and read its whole result. Statements run one at a time. tx is
-	// nil in autocommit mode.
-	Run(ctx context.Context, tx Tx, statement string, send func(context.Context, Conn) error) error
+	// nil in autocommit mode. args has the values of the statement's parameters, which may name a setting.
+	Run(ctx context.Context, tx Tx, statement string, send func(context.Context, Conn) error, args ...any) error
 
 	// Do calls fn while no statement runs, unless the access has ended. An adapter uses it to decode a result
 	// with the state of the connection.

@@ -4,7 +4,14 @@ package integration
 
 import (
 	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
 	"testing"
+
+	"github.com/jackc/pgx/v5"
 
 	"vow.invalid/vow"
 )
@@ -23,4 +30,78 @@ func TestSQLThatEndsTheTransactionIsNotSent(t *testing.T) {
 			db.expectBalance(t, 100)
 		}
 	})
+}
+
+func TestLocalSettingEndsWithItsTx(t *testing.T) {
+	const settings = `SELECT concat_ws(' ', current_setting('app.tenant', true), current_setting('search_path'),
+		current_setting('timezone'), current_user, nullif(current_setting('app.user', true), ''))`
+	client := newClient(t, vow.Config{})
+
+	for _, driver := range []string{"pgx", "postgres"} {
+		db := openSQL(t, client, driver, vow.DBOptions{})
+		read := func(row *sql.Row) (text string) {
+			expectError(t, row.Scan(&text), nil)
+			return text
+		}
+
+		expectError(t, client.Run(background, "settings", func(ctx context.Context) error {
+			vow.Must(db.ExecContext(ctx, "SET LOCAL app.tenant = 'it''s; outer'"))
+			before := read(db.QueryRowContext(ctx, settings))
+
+			for statement, args := range map[string][]any{
+				"SET LOCAL app.tenant = 'a'; SET LOCAL app.tenant TO 'b'":   nil,
+				"set local search_path = tenant; set local time zone 5":     nil,
+				"SET LOCAL ROLE " + grantRole():                             nil,
+				"SELECT pg_catalog.set_config('app.user', lower($1), true)": {"Ann"},
+				"SELECT set_config($1::text, $2, $3)":                       {"app.tenant", "c", true},
+			} {
+				tx := db.begin(ctx)
+				vow.Must(tx.Exec(statement, args...))
+				expect(t, "the effect of "+statement, read(tx.QueryRow(settings)) != before, true)
+				expectError(t, tx.Commit(), nil)
+				expect(t, "the settings after "+statement, read(db.QueryRowContext(ctx, settings)), before)
+			}
+
+			tx := db.begin(ctx)
+			vow.Must(tx.Exec("SELECT set_config('app.user', 'lasting', false)"))
+			expectError(t, tx.Commit(), nil)
+			expectText(t, read(db.QueryRowContext(ctx, settings)), "lasting")
+			return nil
+		}), nil)
+		db.expectBalance(t, 40)
+	}
+}
+
+// grantRole returns a new role that the tests' user can assume.
+func grantRole() string {
+	admin := vow.Must(pgx.Connect(background, os.Getenv("VOW_TEST_POSTGRES")))
+	defer admin.Close(background)
+
+	role := uniqueName()
+	vow.Must(admin.Exec(background, "CREATE ROLE "+role+" ROLE "+os.Getenv("VOW_TEST_POSTGRES_USER")))
+	return role
+}
+
+func TestConcurrentTxsKeepTheirOwnLocalSettings(t *testing.T) {
+	const amount = "nullif(current_setting('app.amount', true), '')::int"
+	s := startService(t, vow.Config{})
+
+	expectError(t, s.RunWith(background, "settings", once, func(ctx context.Context) error {
+		errs := make([]error, 4)
+		var group sync.WaitGroup
+		for i := range errs {
+			group.Go(func() {
+				errs[i] = pgx.BeginFunc(ctx, s.db, func(tx pgx.Tx) error {
+					vow.Must(tx.Exec(ctx, "SELECT set_config($1, $2, true)", "app.amount", fmt.Sprint(1<<i)))
+					_, err := tx.Exec(ctx, "UPDATE account SET balance = balance - "+amount)
+					return err
+				})
+			})
+		}
+		group.Wait()
+
+		_, err := s.db.Exec(ctx, "UPDATE account SET balance = balance - coalesce("+amount+", 0)")
+		return errors.Join(append(errs, err)...)
+	}), nil)
+	s.expectBalance(t, 85)
 }

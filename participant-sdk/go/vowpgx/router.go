@@ -38,10 +38,11 @@ func (r *router) route(ctx context.Context, sql string) (adapter.Access, error) 
 
 // run calls send with the connection of the access.
 func (r *router) run(ctx context.Context, access adapter.Access, sql string, send func(context.Context, *pgx.Conn) error,
+	args ...any,
 ) error {
 	return access.Run(ctx, r.tx, sql, func(ctx context.Context, conn adapter.Conn) error {
 		return send(ctx, conn.(*sdkConn).Native)
-	})
+	}, args...)
 }
 
 // Exec executes a statement.
@@ -57,7 +58,7 @@ func (r *router) Exec(ctx context.Context, sql string, args ...any) (tag pgconn.
 	err = r.run(ctx, access, sql, func(ctx context.Context, conn *pgx.Conn) (err error) {
 		tag, err = conn.Exec(ctx, sql, args...)
 		return err
-	})
+	}, args...)
 	return tag, err
 }
 
@@ -93,7 +94,7 @@ func (r *router) query(ctx context.Context, access adapter.Access, sql string, a
 	result.err = r.run(ctx, access, sql, func(ctx context.Context, conn *pgx.Conn) error {
 		native, _ := conn.Query(ctx, sql, args...) // the rows report the error
 		return result.read(native, conn.TypeMap())
-	})
+	}, args...)
 	return result
 }
 

@@ -78,7 +78,7 @@ func (c *conn) execJoined(ctx context.Context, access adapter.Access, query stri
 	err = access.Run(ctx, c.tx, query, func(ctx context.Context, conn adapter.Conn) (err error) {
 		result, err = conn.(*sdkConn).exec(ctx, query, args)
 		return err
-	})
+	}, valuesOf[any](args)...)
 	return result, err
 }
 
@@ -87,7 +87,7 @@ func (c *conn) queryJoined(ctx context.Context, access adapter.Access, query str
 	err = access.Run(ctx, c.tx, query, func(ctx context.Context, conn adapter.Conn) (err error) {
 		result, err = conn.(*sdkConn).query(ctx, query, args)
 		return err
-	})
+	}, valuesOf[any](args)...)
 	return result, err
 }
 

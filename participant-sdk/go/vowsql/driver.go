@@ -55,7 +55,7 @@ func execPrepared(ctx context.Context, conn driver.Conn, stmt driver.Stmt, args 
 	if execer, ok := stmt.(driver.StmtExecContext); ok {
 		return execer.ExecContext(ctx, args)
 	}
-	return stmt.Exec(valuesOf(args))
+	return stmt.Exec(valuesOf[driver.Value](args))
 }
 
 func queryPrepared(ctx context.Context, conn driver.Conn, stmt driver.Stmt, args []driver.NamedValue,
@@ -68,13 +68,13 @@ func queryPrepared(ctx context.Context, conn driver.Conn, stmt driver.Stmt, args
 	if queryer, ok := stmt.(driver.StmtQueryContext); ok {
 		return queryer.QueryContext(ctx, args)
 	}
-	return stmt.Query(valuesOf(args))
+	return stmt.Query(valuesOf[driver.Value](args))
 }
 
-func valuesOf(args []driver.NamedValue) []driver.Value {
-	values := make([]driver.Value, len(args))
+func valuesOf[V any](args []driver.NamedValue) []V {
+	values := make([]V, len(args))
 	for i, arg := range args {
-		values[i] = arg.Value
+		values[i], _ = arg.Value.(V) // fails only for nil
 	}
 	return values
 }

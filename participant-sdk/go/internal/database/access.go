@@ -61,7 +61,7 @@ func PreventCommit(ctx context.Context, err error) error {
 
 // Run implements [adapter.Access].
 func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
-	send func(context.Context, adapter.Conn) error,
+	send func(context.Context, adapter.Conn) error, args ...any,
 ) error {
 	tx, _ := begun.(*Tx)
 	if statement == tracedStatement {
@@ -86,7 +86,13 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 		return err
 	}
 
-	isWrite := !sqltext.IsRead(statement)
+	// A change of a setting counts as a write, so that no other Tx can make its own until this one has ended.
+	var settings []string
+	if tx != nil && a.DB.Dialect == dialect.Postgres {
+		settings = sqltext.LocalSettings(statements, args)
+	}
+	isWrite := len(settings) > 0 || !sqltext.IsRead(statement)
+
 	run := func() error {
 		if err := a.beforeStatement(tx, isWrite); err != nil {
 			return err
@@ -97,7 +103,7 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 
 		ctx, cancel := a.Conn.StatementContext(ctx)
 		defer cancel()
-		err := send(ctx, a.Conn.Native)
+		err := a.keepSettings(ctx, tx, settings, func() error { return send(ctx, a.Conn.Native) })
 		a.observe(err)
 		a.afterStatement(tx, err)
 		if err != nil && a.snapshot == nil && a.DB.Dialect == dialect.MySQL && dialect.MustRetryOnMySQL(err, statement) {

@@ -18,6 +18,7 @@ type Tx struct {
 	Access    *Access         // nil outside a distributed transaction
 	hasFailed bool            // PostgreSQL has rejected its last statement; guarded by the access's turn
 	IsUndone  bool            // its work is rolled back; guarded by the access's turn
+	settings  []setting       // those that it has changed; guarded by the access's turn
 }
 
 // savepoint is the state of the savepoint vow_app. While a Tx is its holder, all work that the application
@@ -53,8 +54,9 @@ func (tx *Tx) Commit() (rolledBack bool, err error) {
 		if rolledBack {
 			return a.undo(tx)
 		}
-		a.letGo(tx)
-		return nil
+
+		defer a.letGo(tx)
+		return tx.restoreSettings()
 	})
 	return rolledBack, err
 }

@@ -1,6 +1,9 @@
 package sqltext
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestOnlyALockingClauseSetsALockTimeout(t *testing.T) {
 	for text, want := range map[string]bool{
@@ -75,6 +78,21 @@ func TestControlIsFoundInAnyStatementButNotInLiterals(t *testing.T) {
 	} {
 		if got := FindControl(Split(text, true)); got != want {
 			t.Errorf("the result for %q on MySQL is %q", text, got)
+		}
+	}
+}
+
+func TestOnlyLocalSettingsWithKnownNamesAreFound(t *testing.T) {
+	for text, want := range map[string]string{
+		`SET LOCAL "App".tenant TO 1; SET LOCAL SCHEMA 'a'; SET b.c = 1`:          "app.tenant search_path",
+		"SELECT set_config('a.b', f(1, 2), true), set_config($1::text, '', $2)":   "a.b app.user",
+		"SELECT set_config('a.b', '', false), set_config('a.' || $1, '', true)":   "",
+		"SELECT set_config(key, '', true), set_config($3, '', true), set_config(": "",
+		"SET LOCAL TRANSACTION READ ONLY; SET LOCAL transaction_read_only = on":   "",
+	} {
+		names := LocalSettings(Split(text, false), []any{"app.user", true})
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("the result for %q is %q", text, got)
 		}
 	}
 }

@@ -1,0 +1,96 @@
+package sqltext
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// specialSettings has the names of the settings for which SET has a syntax of its own.
+var specialSettings = map[string]string{
+	"role":    "role",
+	"time":    "timezone",
+	"schema":  "search_path",
+	"names":   "client_encoding",
+	"session": "session_authorization",
+}
+
+// LocalSettings returns the names of the settings that PostgreSQL's statements change until the end of the
+// transaction. args has the values of the parameters. It omits a name that the server computes.
+func LocalSettings(statements []Statement, args []any) (names []string) {
+	for _, s := range statements {
+		if IsOneOf(s[0], "set") && IsOneOf(s.token(1), "local") {
+			names = append(names, s[2:].settingName())
+		}
+
+		for i, token := range s {
+			if IsOneOf(token, "set_config") && s.token(i+1) == "(" {
+				names = append(names, s[i+2:].localConfigName(args))
+			}
+		}
+	}
+
+	// The modes of a transaction cannot be set back.
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" || strings.HasPrefix(name, "transaction_") })
+}
+
+// settingName returns the name in the tokens after SET LOCAL, or "".
+func (s Statement) settingName() string {
+	end := slices.IndexFunc(s, func(token string) bool { return IsOneOf(token, "=", "to") })
+	if end < 0 {
+		return specialSettings[strings.ToLower(s.token(0))]
+	}
+	return strings.ToLower(strings.ReplaceAll(strings.Join(s[:end], ""), `"`, ""))
+}
+
+// localConfigName returns the name in the arguments of set_config, or "" unless the call is local.
+func (s Statement) localConfigName(args []any) string {
+	arguments := s.arguments()
+	if len(arguments) != 3 {
+		return ""
+	}
+
+	isLocal := arguments[2].constant(args)
+	if !IsOneOf(isLocal, "true", "t", "on") {
+		return ""
+	}
+	return strings.ToLower(arguments[0].constant(args))
+}
+
+// arguments splits the tokens after the opening parenthesis of a call.
+func (s Statement) arguments() (arguments []Statement) {
+	start, depth := 0, 0
+	for i, token := range s {
+		switch {
+		case depth == 0 && token == ")":
+			return append(arguments, s[start:i])
+		case depth == 0 && token == ",":
+			arguments = append(arguments, s[start:i])
+			start = i + 1
+		case token == "(" || token == "[":
+			depth++
+		case token == ")" || token == "]":
+			depth--
+		}
+	}
+	return nil
+}
+
+// constant returns the text of a literal or a parameter, which may have a cast, and "" for any other expression.
+func (s Statement) constant(args []any) string {
+	if cast := len(s) - 3; cast > 0 && s[cast] == ":" {
+		s = s[:cast]
+	}
+
+	position := int(Number(s.token(1)))
+	switch {
+	case len(s) == 1 && (s[0][0] == '\'' || IsOneOf(s[0], "true")):
+		return strings.Trim(s[0], "'")
+	case len(s) == 2 && s[0] == "$" && 0 < position && position <= len(args):
+		if value := reflect.ValueOf(args[position-1]); value.Kind() == reflect.String || value.Kind() == reflect.Bool {
+			return fmt.Sprint(value)
+		}
+	}
+	return ""
+}
