@@ -260,8 +260,8 @@ func (c *Client) WaitForOutcome(ctx context.Context, xid string) (Outcome, error
 // In the process that began the transaction, fn runs before [Client.Run] returns. In a called service, it runs
 // on another goroutine, and only if the transaction has a branch or a saga in any service.
 //
-// If a transaction of the application, such as an sql.Tx, has uncommitted writes, its rollback drops fn. The
-// rollback of a nested transaction does not.
+// If a transaction of the application, such as an sql.Tx, has uncommitted writes, its rollback drops fn. If it
+// is open without any, its rollback prevents the commit. The rollback of a nested transaction does neither.
 //
 // In a request without a transaction, or after [WithoutTransaction], AfterCommit calls fn immediately, and
 // returns its error.
@@ -289,7 +289,10 @@ func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
 			}
 			return fn(ctx)
 		}
-		return scope.leave(what, nil, func() { scope.callbacks = append(scope.callbacks, callback) })
+		return scope.leave(what, nil, func() {
+			scope.callbacks = append(scope.callbacks, callback)
+			scope.noteEnclosing(owners)
+		})
 	}
 
 	// The caller may have lost the context of a transaction that has not committed yet.
@@ -308,6 +311,30 @@ func (t *transaction) owners(ctx context.Context) (owners []*database.Tx) {
 		}
 	}
 	return owners
+}
+
+// noteEnclosing makes the commit depend on each open Tx, apart from the exceptions. It requires t.mu.
+func (t *transaction) noteEnclosing(exceptions []*database.Tx) {
+	for _, a := range t.accesses {
+		for _, tx := range a.OpenTxs() {
+			if !slices.Contains(exceptions, tx) {
+				t.enclosing = append(t.enclosing, tx)
+			}
+		}
+	}
+}
+
+// checkEnclosing fails if a saga or a callback may belong to a Tx that has rolled back. Dropping it would be wrong if
+// that Tx is another goroutine's. The work must have stopped.
+func (t *transaction) checkEnclosing() error {
+	for _, tx := range t.enclosing {
+		if tx.IsUndone {
+			return errs.BadOptions.With(
+				"a database session of "+tx.Access.DB.Name+" has rolled back, but was open during StartSaga or AfterCommit",
+				"call them after the session has committed, or return the session's error from the transaction")
+		}
+	}
+	return nil
 }
 
 // runCallbacks calls the functions of AfterCommit in order.

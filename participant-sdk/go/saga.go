@@ -65,6 +65,8 @@ func sagaJSON(part string, value any) (json.RawMessage, error) {
 //
 // If ctx has a transaction, the saga starts if and only if that commits. It then has no key. In a local
 // transaction, such as that of a step or a try, StartSaga fails, because a rollback would not undo the start.
+//
+// If a transaction of the application, such as an sql.Tx, is open, its rollback prevents the commit.
 func (c *Client) StartSaga(ctx context.Context, saga, input any, options SagaOptions) (status SagaStatus, err error) {
 	// An invalid request also prevents the commit of the transaction.
 	body, err := startBody(saga, input, options)
@@ -133,6 +135,7 @@ func (t *transaction) startSaga(body wire.Object, key string, failure error) (st
 			status.ID += fmt.Sprint(".", len(t.sagas))
 		}
 		t.sagas = append(t.sagas, body)
+		t.noteEnclosing(nil)
 	})
 	return status, err
 }

@@ -64,6 +64,7 @@ type effects struct {
 	accesses  []*database.Access // to the xa branches, including the shared ones
 	sagas     []wire.Object
 	callbacks []func(context.Context) error // of AfterCommit
+	enclosing []*database.Tx                // were open when a saga or a callback was added; see checkEnclosing
 
 	remote       []wire.Preparation // the branches of other services
 	relayed      bool               // the handler's response had such branches
@@ -111,6 +112,9 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	// An operation that failed prevents the commit even if fn has ignored its error.
 	if t.failure != nil {
 		return t.blameTransient(ctx, t.failure)
+	}
+	if err := t.checkEnclosing(); err != nil {
+		return t.blameTransient(ctx, err)
 	}
 
 	// Prepare nothing without a session, because its locks would stay for the whole outage.

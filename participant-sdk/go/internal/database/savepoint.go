@@ -17,7 +17,7 @@ type Tx struct {
 	Ctx       context.Context // of its begin
 	Access    *Access         // nil outside a distributed transaction
 	hasFailed bool            // PostgreSQL has rejected its last statement; guarded by the access's turn
-	IsUndone  bool            // its work is rolled back; guarded by the access's turn
+	IsUndone  bool            // it has rolled back; guarded by the access's turn
 	settings  []setting       // those that it has changed; guarded by the access's turn
 }
 
@@ -72,6 +72,14 @@ func (tx *Tx) end() {
 	if ended, wasOpen := tx.Access.openTxs.LoadAndDelete(tx); wasOpen {
 		close(ended.(chan struct{}))
 	}
+}
+
+// OpenTxs returns each Tx that has not ended.
+func (a *Access) OpenTxs() (open []*Tx) {
+	for tx := range a.openTxs.Range {
+		open = append(open, tx.(*Tx))
+	}
+	return open
 }
 
 // AwaitOpenTxs waits until each Tx that is open now has ended. It returns false if ctx ends first, or if one of
@@ -139,10 +147,10 @@ func (a *Access) afterStatement(tx *Tx, err error) {
 
 // undo returns to the savepoint if tx holds it.
 func (a *Access) undo(tx *Tx) error {
+	tx.IsUndone = true
 	if a.savepoint.holder != tx {
 		return nil
 	}
-	tx.IsUndone = true
 	a.letGo(tx)
 	return a.execSavepoint("rollback to savepoint vow_app")
 }
