@@ -313,11 +313,11 @@ func (t *transaction) owners(ctx context.Context) (owners []*database.Tx) {
 	return owners
 }
 
-// noteEnclosing makes the commit depend on each open Tx, apart from the exceptions. It requires t.mu.
+// noteEnclosing makes the commit depend on each open Tx that may write, apart from the exceptions. It requires t.mu.
 func (t *transaction) noteEnclosing(exceptions []*database.Tx) {
 	for _, a := range t.accesses {
 		for _, tx := range a.OpenTxs() {
-			if !slices.Contains(exceptions, tx) {
+			if !tx.IsReadOnly && !slices.Contains(exceptions, tx) {
 				t.enclosing = append(t.enclosing, tx)
 			}
 		}

@@ -38,12 +38,12 @@ func (r router) Route(ctx context.Context, held *adapter.HeldConn, begun adapter
 	return access, nil
 }
 
-func (r router) Begin(ctx context.Context, level sql.IsolationLevel) (adapter.Tx, error) {
+func (r router) Begin(ctx context.Context, options sql.TxOptions) (adapter.Tx, error) {
 	if !r.joins(ctx) {
 		return &database.Tx{Ctx: ctx}, nil
 	}
 
-	if err := r.checkIsolation(ctx, level); err != nil {
+	if err := r.checkIsolation(ctx, options.Isolation); err != nil {
 		return nil, database.PreventCommit(ctx, err)
 	}
 
@@ -51,7 +51,7 @@ func (r router) Begin(ctx context.Context, level sql.IsolationLevel) (adapter.Tx
 	if err != nil {
 		return nil, err
 	}
-	return access.Begin(ctx), nil
+	return access.Begin(ctx, options.ReadOnly), nil
 }
 
 // joins reports whether the statements with this context belong to a transaction, a snapshot, or a step on

@@ -28,7 +28,7 @@ type Router interface {
 	Route(ctx context.Context, held *HeldConn, tx Tx, statement string) (Access, error)
 
 	// Begin begins a Tx. Unless that is joined, the adapter must also begin a transaction of the driver.
-	Begin(ctx context.Context, level sql.IsolationLevel) (Tx, error)
+	Begin(ctx context.Context, options sql.TxOptions) (Tx, error)
 }
 
 // HeldConn is the state of a connection that the application has taken from its pool.

@@ -105,3 +105,39 @@ func TestConcurrentTxsKeepTheirOwnLocalSettings(t *testing.T) {
 	}), nil)
 	s.expectBalance(t, 85)
 }
+
+func TestReadOnlyTxCannotWrite(t *testing.T) {
+	forEachDriver(t, func(t *testing.T, client *vow.Client, db database) {
+		run := func(statement string) error {
+			return client.RunWith(background, "read-only", once, func(ctx context.Context) error {
+				tx := vow.Must(db.BeginTx(ctx, &sql.TxOptions{ReadOnly: true}))
+				_, _ = tx.Exec(statement)
+				return errors.Join(tx.Commit(), db.withdraw(ctx))
+			})
+		}
+		expectText(t, expectCode(t, run(withdraw), "VOW-5004").Message, "read-only")
+		expectError(t, run("EXPLAIN SELECT balance FROM account"), nil)
+		db.expectBalance(t, 90)
+	})
+}
+
+func TestReadOnlyTxOfPgxCannotWrite(t *testing.T) {
+	s := startService(t, vow.Config{})
+	readOnly := pgx.TxOptions{AccessMode: pgx.ReadOnly}
+
+	expectCode(t, s.db.Local(background, func(ctx context.Context) error {
+		return pgx.BeginTxFunc(ctx, s.db, readOnly, func(tx pgx.Tx) error {
+			vow.Must(tx.Exec(ctx, "SET LOCAL app.tenant = 'a'"))
+			_, err := tx.CopyFrom(ctx, pgx.Identifier{"account"}, []string{"id", "balance"}, pgx.CopyFromRows([][]any{{3, 0}}))
+			return err
+		})
+	}), "VOW-5004")
+	expect(t, "the number of accounts", s.query("SELECT count(*) FROM account"), 2)
+
+	// A rollback is the usual end of such a Tx, and says nothing about the callback.
+	expectError(t, s.Run(background, "callback", func(ctx context.Context) error {
+		defer vow.Must(s.db.BeginTx(ctx, readOnly)).Rollback(ctx)
+		return vow.AfterCommit(ctx, s.withdraw)
+	}), nil)
+	s.expectBalance(t, 90)
+}

@@ -21,7 +21,8 @@ var strictLevels = map[pgx.TxIsoLevel]sql.IsolationLevel{
 }
 
 func (r *router) begin(ctx context.Context, source beginner, options pgx.TxOptions) (pgx.Tx, error) {
-	tx, err := r.routes.Begin(ctx, strictLevels[options.IsoLevel])
+	requested := sql.TxOptions{Isolation: strictLevels[options.IsoLevel], ReadOnly: options.AccessMode == pgx.ReadOnly}
+	tx, err := r.routes.Begin(ctx, requested)
 	if err != nil {
 		return nil, err
 	}

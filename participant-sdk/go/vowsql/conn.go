@@ -137,7 +137,8 @@ func (c *conn) Close() error {
 func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
 
 func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
-	begun, err := c.database.routes.Begin(ctx, sql.IsolationLevel(options.Isolation))
+	requested := sql.TxOptions{Isolation: sql.IsolationLevel(options.Isolation), ReadOnly: options.ReadOnly}
+	begun, err := c.database.routes.Begin(ctx, requested)
 	if err != nil {
 		return nil, err
 	}

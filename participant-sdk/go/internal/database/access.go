@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -73,7 +74,7 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 		return PreventCommit(ctx, a.Fail(err))
 	}
 	statements := sqltext.Split(statement, a.DB.Dialect == dialect.MySQL)
-	if err := a.checkStatements(statements); err != nil {
+	if err := a.checkStatements(tx, statements); err != nil {
 		return PreventCommit(ctx, a.Fail(err))
 	}
 	if err := a.checkHookInputs(ctx, tx); err != nil {
@@ -121,8 +122,8 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 	return a.Do(ctx, run)
 }
 
-// checkStatements rejects SQL whose effect the database would not prevent, and a rollback could not undo.
-func (a *Access) checkStatements(statements []sqltext.Statement) error {
+// checkStatements rejects SQL that ends the transaction, or writes in a read-only tx. tx is nil in autocommit mode.
+func (a *Access) checkStatements(tx *Tx, statements []sqltext.Statement) error {
 	if a.snapshot != nil {
 		return nil // it is read-only, and verifies afterwards that it has not ended
 	}
@@ -130,6 +131,12 @@ func (a *Access) checkStatements(statements []sqltext.Statement) error {
 	if word := sqltext.FindControl(statements); word != "" {
 		return errs.BadOptions.With("cannot run "+word+" on "+a.DB.Name+" in a transaction of Vow",
 			"begin, commit and roll back through the library's methods, not with SQL")
+	}
+
+	// The server cannot enforce this, because the connection also serves other sessions.
+	if tx != nil && tx.IsReadOnly && slices.ContainsFunc(statements, sqltext.Statement.Writes) {
+		return errs.BadOptions.With("cannot write to "+a.DB.Name+" in a read-only database session",
+			"begin the session without the option ReadOnly")
 	}
 	return nil
 }

@@ -14,11 +14,12 @@ import (
 // Inside a distributed transaction or a step, a Tx has no connection of its own. Its commit and rollback are
 // operations on one savepoint, as docs/internals/participant-sql.md specifies under "The application's connection".
 type Tx struct {
-	Ctx       context.Context // of its begin
-	Access    *Access         // nil outside a distributed transaction
-	hasFailed bool            // PostgreSQL has rejected its last statement; guarded by the access's turn
-	IsUndone  bool            // it has rolled back; guarded by the access's turn
-	settings  []setting       // those that it has changed; guarded by the access's turn
+	Ctx        context.Context // of its begin
+	Access     *Access         // nil outside a distributed transaction
+	IsReadOnly bool            // the application has requested that
+	hasFailed  bool            // PostgreSQL has rejected its last statement; guarded by the access's turn
+	IsUndone   bool            // it has rolled back; guarded by the access's turn
+	settings   []setting       // those that it has changed; guarded by the access's turn
 }
 
 // savepoint is the state of the savepoint vow_app. While a Tx is its holder, all work that the application
@@ -35,8 +36,8 @@ type savepoint struct {
 func (s *savepoint) blocks(tx *Tx) bool { return s.isOwned && s.holder != tx }
 
 // Begin returns a joined Tx.
-func (a *Access) Begin(ctx context.Context) *Tx {
-	tx := &Tx{Ctx: ctx, Access: a}
+func (a *Access) Begin(ctx context.Context, isReadOnly bool) *Tx {
+	tx := &Tx{Ctx: ctx, Access: a, IsReadOnly: isReadOnly}
 	a.openTxs.Store(tx, make(chan struct{}))
 	return tx
 }

@@ -96,3 +96,17 @@ func TestOnlyLocalSettingsWithKnownNamesAreFound(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyCertainWritesAreReported(t *testing.T) {
+	for text, want := range map[string]bool{
+		"WITH gone AS (DELETE FROM t RETURNING id) TABLE gone":    true,
+		"WITH new AS (SELECT 1) INSERT INTO t TABLE new":          true,
+		"WITH a AS (SELECT upper(insert('a', 1, 1, ''))) TABLE a": false,
+		"COPY t TO STDOUT": false,
+		"CALL report()":    false,
+	} {
+		if Split(text, false)[0].Writes() != want {
+			t.Errorf("the result for %q is not %v", text, want)
+		}
+	}
+}

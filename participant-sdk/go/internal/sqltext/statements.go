@@ -101,3 +101,20 @@ func FindControl(statements []Statement) string {
 	}
 	return ""
 }
+
+// Writes reports whether the statement is known to change rows or the schema. In doubt, it returns false.
+func (s Statement) Writes() bool {
+	switch {
+	case IsOneOf(s[0], "with"):
+		// A query or the main statement follows a parenthesis. MySQL also has a function INSERT.
+		for i, token := range s[1:] {
+			if IsOneOf(token, "insert", "update", "delete", "merge") && IsOneOf(s[i], "(", ")") && s.token(i+2) != "(" {
+				return true
+			}
+		}
+		return false
+	case IsOneOf(s[0], "copy"):
+		return !s.has("to")
+	}
+	return IsOneOf(s[0], "insert", "update", "delete", "merge", "replace", "truncate", "create", "alter", "drop")
+}
