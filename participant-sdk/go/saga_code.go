@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"reflect"
 	"regexp"
 	"time"
 
@@ -51,6 +52,9 @@ func RegisterSaga[In, Out any](c *Client, name string, fn func(*Saga, In) (Out, 
 	if !sagaNamePattern.MatchString(name) {
 		return errs.BadOptions.With("the saga name '"+name+"' is invalid",
 			"use 1 to 64 letters, digits, '-' and '_'")
+	}
+	if err := checkEncodable(name, reflect.TypeFor[In](), reflect.TypeFor[Out]()); err != nil {
+		return err
 	}
 
 	return announce(c, c.sagas, name, func(s *Saga, raw json.RawMessage) (any, error) {

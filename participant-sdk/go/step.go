@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"reflect"
 	"strings"
 
 	"vow.invalid/vow/internal/database"
@@ -72,6 +73,9 @@ func (s Step[In, Out]) register(c *Client, r *Resource, name string) error {
 		return errs.BadOptions.With("the step name '"+name+"' is invalid",
 			"use two parts of 1 to 64 bytes, joined by one '/'")
 	}
+	if err := checkEncodable(name, reflect.TypeFor[In](), reflect.TypeFor[Out]()); err != nil {
+		return err
+	}
 
 	h := stepHandler{resource: r}
 	h.execute = func(ctx context.Context, rawInput []byte) ([]byte, error) {
@@ -88,13 +92,16 @@ func (s Step[In, Out]) executeJSON(ctx context.Context, name string, rawInput []
 	if err := wire.Unmarshal(rawInput, &input); err != nil {
 		return nil, err
 	}
+	if err := checkFieldNames[In](name, rawInput); err != nil {
+		return nil, err
+	}
 
 	output, err := s.Execute(ctx, input)
 	if err != nil {
 		return nil, err
 	}
 
-	raw, err := wire.Marshal(output)
+	raw, err := wire.Marshal(&output) // a marshaler may have a pointer receiver
 	if len(raw) > maxOutputBytes {
 		return nil, errs.OutputTooLong.With(name, len(raw))
 	}

@@ -2,6 +2,7 @@ package vow
 
 import (
 	"context"
+	"reflect"
 	"slices"
 	"time"
 
@@ -38,6 +39,9 @@ type finisher func(ctx context.Context, confirm bool, payload []byte) error
 func RegisterTCC[P any](ctx context.Context, db Database, name string, tcc TCC[P]) (*Action[P], error) {
 	r := db.resource()
 	if err := checkName(name); err != nil {
+		return nil, err
+	}
+	if err := checkEncodable(name, reflect.TypeFor[P]()); err != nil {
 		return nil, err
 	}
 	if err := r.db.EnsureTableID(ctx); err != nil {
