@@ -38,7 +38,8 @@ var retryableStatuses = []int{
 const maxIdleLanes = 100
 
 // Transport is an [http.RoundTripper] that adds a request to the transaction in its context. Requests without
-// a transaction pass unchanged.
+// a transaction pass unchanged. In a local transaction, such as that of a step or a try, a POST, PUT, PATCH or
+// DELETE to a participating host fails and prevents the commit, because a rollback would not undo it.
 //
 // After any status other than 2xx, the transaction cannot commit, unless the caller [Expect]s it. The
 // application still receives the response; see [CheckResponse]. Transport follows the redirects 307 and 308
@@ -73,8 +74,14 @@ type Transport struct {
 func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, err error) {
 	ctx := request.Context()
 	txn := transactionOf(ctx)
+	if err := t.checkWrite(request); err != nil {
+		if request.Body != nil {
+			request.Body.Close()
+		}
+		return nil, err
+	}
 	if txn == nil && !t.Mandatory {
-		return t.passOn(request)
+		return t.base().RoundTrip(request)
 	}
 
 	if isListed(t.SeataHosts, request.URL) {
@@ -108,17 +115,19 @@ func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, e
 	return nil, err
 }
 
-// passOn sends a request without a transaction, unless that would bypass one.
-func (t *Transport) passOn(request *http.Request) (*http.Response, error) {
-	if t.takesPart(request.URL) && isUnsafe(request.Method) {
-		if err := checkBypass(request.Context(), request.URL.Host); err != nil {
-			if request.Body != nil {
-				request.Body.Close()
-			}
-			return nil, err
-		}
+// checkWrite rejects a write to a participating service that would survive the rollback of the caller's work.
+func (t *Transport) checkWrite(request *http.Request) error {
+	ctx, host := request.Context(), request.URL.Host
+	if !isUnsafe(request.Method) || !t.takesPart(request.URL) {
+		return nil
 	}
-	return t.base().RoundTrip(request)
+
+	l := localOf(ctx)
+	if l == nil {
+		return checkBypass(ctx, host)
+	}
+	return database.PreventCommit(ctx, errs.WithRemedy(errs.OtherDatabase.With(host, l.resource.name),
+		"give the request a step of its own, or send it with vow.WithoutTransaction and an idempotency key"))
 }
 
 func (t *Transport) base() http.RoundTripper { return cmp.Or(t.Base, http.DefaultTransport) }

@@ -4,6 +4,7 @@ package integration
 
 import (
 	"context"
+	"net/http"
 	"sync/atomic"
 	"testing"
 
@@ -46,4 +47,31 @@ func TestSagaOrCallbackCannotSurviveTheRollbackOfItsTx(t *testing.T) {
 	waitUntil(t, "the saga has run", func() bool { return effects.Load() >= 2 })
 	expect(t, "the number of effects", effects.Load(), 2)
 	s.expectBalance(t, 60)
+}
+
+func TestLocalTransactionCannotWriteThroughAService(t *testing.T) {
+	s, payments := startService(t, vow.Config{}), startService(t, vow.Config{})
+	address := payments.route(t, vow.ServeOptions{}, func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == "POST" {
+			_ = payments.withdraw(r.Context())
+		}
+	})
+	post := func(ctx context.Context) error {
+		_, _ = send(ctx, services, "POST", address, "")
+		return s.withdraw(ctx)
+	}
+	action := vow.Must(vow.RegisterTCC(background, s.db, "post", vow.TCC[int]{
+		Try: func(ctx context.Context, _ *int) error { return post(ctx) },
+	}))
+
+	expectText(t, expectCode(t, s.db.Local(background, post), "VOW-5067").Remedy, "idempotency key")
+	expectCode(t, s.Run(background, "try", func(ctx context.Context) error { return action.Try(ctx, new(int)) }), "VOW-5067")
+	s.expectBalance(t, 100)
+	payments.expectBalance(t, 100)
+
+	expectError(t, s.db.Local(background, func(ctx context.Context) error {
+		vow.Must(send(ctx, services, "GET", address, ""))
+		return post(vow.WithoutTransaction(ctx))
+	}), nil)
+	payments.expectBalance(t, 90)
 }
