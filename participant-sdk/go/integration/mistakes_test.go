@@ -303,3 +303,19 @@ func TestRequestThatIsRepeatedBelowTheTransportHasARemedy(t *testing.T) {
 	})), once)
 	expectText(t, fmt.Sprint(err), "repeated")
 }
+
+func TestRawConnectionOfTheRequestCannotBypassItsTransaction(t *testing.T) {
+	s := startService(t, vow.Config{})
+
+	inRequest(s.Client, func(outer context.Context) {
+		conn := vow.Must(s.db.Acquire(outer))
+		defer conn.Release()
+		expectError(t, conn.Conn().Ping(outer), nil)
+
+		expectCode(t, s.Run(outer, "raw", func(ctx context.Context) error {
+			conn.Conn()
+			return s.withdraw(ctx)
+		}), "VOW-5070")
+	})
+	s.expectBalance(t, 100)
+}

@@ -150,12 +150,13 @@ func (r *router) CopyFrom(ctx context.Context, table pgx.Identifier, columns []s
 	return count, err
 }
 
-// joinedConn returns the connection of the transaction in ctx, or nil if the transaction has failed. That
-// counts as a write, because the SDK cannot see what the caller does with the connection.
+// unknownStatements stands for the use of a connection of pgx. It counts as a write, because the SDK cannot see it.
+const unknownStatements = "unknown statements"
+
+// joinedConn returns the connection of the transaction in ctx, or nil if the transaction has failed.
 func (r *router) joinedConn(ctx context.Context) (native *pgx.Conn) {
-	const sql = "unknown statements"
-	if access, _ := r.routes.Route(ctx, r.held, r.tx, sql); access != nil {
-		_ = r.run(ctx, access, sql, func(_ context.Context, conn *pgx.Conn) error {
+	if access, _ := r.routes.Route(ctx, r.held, r.tx, unknownStatements); access != nil {
+		_ = r.run(ctx, access, unknownStatements, func(_ context.Context, conn *pgx.Conn) error {
 			native = conn
 			return nil
 		})

@@ -126,8 +126,12 @@ func (c *Conn) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, erro
 
 // Conn returns the connection of pgx. In a transaction, that is the transaction's connection, or nil if the
 // transaction has failed; the caller must neither keep it nor end its transaction.
+//
+// If a request has acquired c before a transaction that it is running, the call prevents that commit.
 func (c *Conn) Conn() *pgx.Conn {
 	if c.pooled != nil {
+		// The method cannot fail, but the route prevents the commit of a transaction that the caller would bypass.
+		_, _ = c.route(c.ctx, unknownStatements)
 		c.held.IsUsed = true
 		return c.pooled.Conn()
 	}
