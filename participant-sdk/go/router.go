@@ -123,6 +123,10 @@ func (r *Resource) checkOutside(ctx context.Context, statement string) error {
 		r.logUnmarked(ctx, statement)
 		return nil
 	}
+	if IdempotencyKey(ctx) != "" {
+		return errs.WithRemedy(errs.UnmarkedContext.With(r.name), "a plain step has no database; "+
+			"register the step with vow.RegisterStep, or run an idempotent write with vow.WithoutTransaction")
+	}
 	return errs.UnmarkedContext.With(r.name)
 }
 

@@ -140,7 +140,8 @@ func (t *Transport) takesPart(address *url.URL) bool {
 func (t *Transport) route(txn *transaction, target string, address *url.URL) (base http.RoundTripper, err error) {
 	switch {
 	case txn == nil:
-		return nil, errs.TransactionRequired.With(target)
+		return nil, errs.WithRemedy(errs.TransactionRequired.With(target),
+			"pass the context from Client.Run; in a step, a TCC callback or Local, use a Transport without Mandatory")
 	case isListed(t.StickyHosts, address):
 		base, err = t.laneOf(txn)
 	case t.takesPart(address):

@@ -319,3 +319,25 @@ func TestRawConnectionOfTheRequestCannotBypassItsTransaction(t *testing.T) {
 	})
 	s.expectBalance(t, 100)
 }
+
+func TestMistakesInStepsHaveTheirOwnRemedies(t *testing.T) {
+	s := startService(t, vow.Config{})
+
+	mandatory := &http.Client{Transport: &vow.Transport{Hosts: []string{"payments"}, Mandatory: true}}
+	err := s.db.Local(background, func(ctx context.Context) error {
+		_, err := send(ctx, mandatory, "GET", "http://payments", "")
+		return err
+	})
+	expectText(t, expectCode(t, err, "VOW-5065").Remedy, "without Mandatory")
+
+	write := func(ctx context.Context, _ any) error { return vow.Refuse(fmt.Sprint(s.withdraw(ctx))) }
+	nothing := func(context.Context, any) error { return nil }
+	expectError(t, vow.RegisterPlainStep(s.Client, s.name+"/write", vow.StepWithoutOutput(write, nothing)), nil)
+	expectError(t, vow.RegisterSaga(s.Client, s.name, func(saga *vow.Saga, _ any) (any, error) {
+		return nil, saga.Step("write", vow.StepOptions{Call: s.name + "/write"}, nil)
+	}), nil)
+
+	id := vow.Must(s.StartSaga(background, s.name, nil, vow.SagaOptions{})).ID
+	expectText(t, vow.Must(s.WaitForSaga(background, id)).Reason, "RegisterStep")
+	s.expectBalance(t, 100)
+}
