@@ -32,7 +32,8 @@ std::vector<std::string> parse_endpoints_variable(std::string_view value) {
 }
 
 void reject_if_nested(std::string_view name) {
-  if (!sdk::WorkScope::is_active()) return;
+  if (sdk::WorkScope::is_in_saga_function()) throw sdk::transaction_in_saga_function(name);
+  if (!sdk::WorkScope::is_in_transaction()) return;
   sdk::WorkScope::reject(sdk::commits_alone("begin '" + std::string(name) + "'",
                                             "pass the enclosing tx or database handle to that code"));
 }
@@ -131,7 +132,7 @@ client::~client() {
 
 vow::outcome client::wait_for_outcome(const std::string& xid, std::chrono::milliseconds timeout,
                                       const std::stop_token& stop) {
-  return core_->outcomes().wait(xid, core_->clock().now() + timeout, stop);
+  return core_->outcomes().wait(xid, core_->clock().now() + sdk::bounded(timeout), stop);
 }
 
 // The thread that drops the last handle must not block on databases, so a background task destroys the
@@ -160,6 +161,7 @@ std::optional<lock> acquire(const std::shared_ptr<sdk::ClientCore>& core, std::s
   waiting.finish(held ? "acquired" : "busy");
   if (!held) return std::nullopt;
   held->owner = core;
+  sdk::WorkScope::note_acquired(held->name);
   return lock(std::move(held));
 }
 
@@ -223,8 +225,10 @@ reply run_or_replay(sdk::ClientCore& core, std::string_view name, const sdk::Con
   // Wait for a running duplicate no longer than the transaction's timeout, after which the response is useless.
   const auto until =
       std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context.xid)->timeout_s);
-  auto served = core.served_calls().run_once(context, until, run);
+  auto served = core.served_calls().run_once(context, name, until, run);
   if (!served) throw sdk::being_served(context.xid, name);
+
+  if (served->is_for_another_handler) throw sdk::call_reused(context.xid);
 
   // Replay only for the initiator. A service that runs twice can send two different requests with one path.
   const bool may_differ = served->replayed && !sdk::is_call_of_initiator(context.path);
@@ -266,12 +270,14 @@ void client::commit(tx& txn) {
 void client::rollback(tx& txn) {
   txn.impl().rollback();
   txn.impl().await_rollback(/*will_retry=*/false);
+  txn.impl().throw_if_work_escaped();
 }
 
 void client::run_async(std::string name, blocking_function<tx&> body,
                        const blocking_function<std::exception_ptr>& callback, run_options options) {
   core_->throw_if_forked();
   reject_if_nested(name);
+  if (!callback) throw sdk::bad_options("run_async() has no callback", "pass one that handles a failure");
   options.traceparent = sdk::choose_parent(core_->tracer(), options.traceparent);
 
   auto task = [this, name, body = std::move(body), callback, options = std::move(options)] {

@@ -130,6 +130,7 @@ void resource::fence(tx& txn, const std::string& lock_name, std::uint64_t token)
       throw sdk::lock_is_lost(txn.impl().xid(), lock_name,
                               fmt::format("{} has seen a later token than {}", name_, token));
     }
+    sdk::WorkScope::note_fenced(lock_name);
   } catch (...) {
     txn.impl().set_rollback_only(std::current_exception());
     throw;

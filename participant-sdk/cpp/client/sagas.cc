@@ -215,7 +215,7 @@ bool has_finished(const saga_status& status) {
 
 template <class Request>
 Request signal_request(const std::string& signal, const std::string& body) {
-  if (sdk::WorkScope::is_active()) {
+  if (sdk::WorkScope::is_in_transaction()) {
     sdk::WorkScope::reject(sdk::commits_alone("signal a saga", "send the signal after the commit"));
   }
   if (body.size() > sdk::max_saga_request_bytes) throw sdk::saga_request_too_large("signal", body.size());
@@ -246,7 +246,7 @@ saga_registration client::define_saga(const std::string& name, saga_function fun
 
 saga_status client::start_saga(const std::string& saga, const std::string& input,
                                const saga_options& options) {
-  if (sdk::WorkScope::is_active()) {
+  if (sdk::WorkScope::is_in_transaction()) {
     sdk::WorkScope::reject(sdk::commits_alone("call client::start_saga()", "use tx::start_saga()"));
   }
 
@@ -263,7 +263,7 @@ saga_status client::start_saga(const std::string& saga, const std::string& input
   const std::uint64_t low_bits = core_->random_below(UINT64_MAX);
   const bool has_named_clusters = !core_->clusters().sessions().front().name().empty();
   const sdk::Instant start_time = core_->clock().now();
-  const sdk::Instant wait_until = start_time + options.wait;
+  const sdk::Instant wait_until = start_time + sdk::bounded(options.wait);
   const auto method = [&](sdk::Connection& leader, rpc::CallTimeout timeout, const auto& done) {
     // Generate the key for this cluster. A retry has another key only if it goes to another cluster, which
     // happens only if no earlier attempt has taken effect.
@@ -293,7 +293,7 @@ saga_status client::start_saga(const std::string& saga, const std::string& input
 
 saga_status client::wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
                                   const std::stop_token& stop) {
-  const sdk::Instant until = core_->clock().now() + timeout;
+  const sdk::Instant until = core_->clock().now() + sdk::bounded(timeout);
   wire::AwaitSagaRequest request;
   request.saga = id;
   const auto method = [&](sdk::Connection& leader, rpc::CallTimeout call_timeout, const auto& done) {

@@ -253,8 +253,7 @@ class SnapshotAttempt {
 std::unique_ptr<SnapshotAttempt> open_snapshot(ClientCore& core, const reader_list& readers,
                                                const snapshot_options& options) {
   const wire::AcquireHoldRequest request = make_hold_request(readers, options);
-  constexpr std::chrono::milliseconds forever = std::chrono::years(30);
-  const Instant until = core.clock().now() + std::clamp(options.timeout, {}, forever);
+  const Instant until = core.clock().now() + sdk::bounded(options.timeout);
 
   // The last attempt is often cut short by the timeout, so the error names the causes before it too.
   std::deque<std::string> causes;
@@ -296,7 +295,7 @@ void* snapshot::handle(const reader& source) const {
 void client::snapshot_erased(const reader_list& readers, const snapshot_options& options,
                              const std::function<void(vow::snapshot&)>& body) {
   core_->throw_if_forked();
-  if (sdk::WorkScope::is_active()) {
+  if (sdk::WorkScope::is_in_transaction()) {
     sdk::WorkScope::reject(sdk::snapshot_rejected("the caller is in a transaction or a step",
                                                   "take the snapshot before the transaction or after it"));
   }

@@ -133,9 +133,7 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Clusters& clusters, Lea
   wire::AcquireLockRequest request = make_acquire_request(name, options, queue, xid);
 
   // `until` ends the wait in the queue, and `hard_deadline` the attempts to reach the leader.
-  constexpr std::chrono::milliseconds forever = std::chrono::years(30);
-  const Instant until =
-      std::min<Instant>(deadline, runtime.clock().now() + std::clamp(options.wait, {}, forever));
+  const Instant until = std::min<Instant>(deadline, runtime.clock().now() + bounded(options.wait));
   const Instant hard_deadline = allow_for_discovery(runtime, clusters, until);
   CoordinatorSession& session = await_home(runtime, clusters, request, hard_deadline, options.stop);
 

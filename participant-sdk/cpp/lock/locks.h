@@ -3,6 +3,7 @@
 
 #include "participant-sdk/cpp/lock/lease_keeper.h"
 #include "participant-sdk/cpp/session/clusters.h"
+#include "participant-sdk/cpp/support/work_scope.h"
 
 namespace vow::sdk {
 
@@ -20,6 +21,7 @@ struct HeldLock {
   // A forked child does not release its parent's locks.
   void release() {
     if (released.exchange(true)) return;
+    if (token != 0) WorkScope::note_released(name);
     if (runtime.is_owner_process()) leases.release(request);
   }
   // Detaches the request without notifying the coordinator.

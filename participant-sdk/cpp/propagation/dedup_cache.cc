@@ -9,10 +9,11 @@ constexpr std::size_t max_body_bytes = 64 << 20;
 
 }  // namespace
 
-std::optional<DedupCache::Served> DedupCache::run_once(const Context& call, Instant until,
-                                                       const std::function<Response()>& run) {
+std::optional<DedupCache::Served> DedupCache::run_once(const Context& call, std::string_view handler,
+                                                       Instant until, const std::function<Response()>& run) {
   // Wait while a request with the same key is running, and replay its response if it has succeeded.
   const Key key{call.xid, call.path};
+  const std::size_t handler_hash = std::hash<std::string_view>()(handler);
   {
     std::unique_lock lock(mutex_);
     const bool is_ready = changed_.wait_until(lock, until, [&] {
@@ -22,13 +23,17 @@ std::optional<DedupCache::Served> DedupCache::run_once(const Context& call, Inst
     if (!is_ready) return std::nullopt;
 
     const auto [it, is_new] = calls_.try_emplace(key);  // Duplicates wait from now on.
-    if (!is_new) return it->second;
+    if (!is_new) {
+      Served replay = it->second->served;
+      replay.is_for_another_handler = it->second->handler_hash != handler_hash;
+      return replay;
+    }
   }
 
   // Run the request without the mutex. Forget a failure, so that a duplicate runs the request again.
   try {
     Response response = run();
-    store(key, response);
+    store(key, handler_hash, response);
     return Served{
         .branches = std::move(response.branches), .body = std::move(response.body), .replayed = false};
   } catch (...) {
@@ -53,14 +58,14 @@ bool DedupCache::claim(const Context& call, Instant deadline) {
   return is_new;
 }
 
-void DedupCache::store(const Key& key, const Response& response) {
+void DedupCache::store(const Key& key, std::size_t handler_hash, const Response& response) {
   const std::lock_guard lock(mutex_);
-  std::optional<Served>& replay = calls_[key];
-  replay = Served{.branches = response.branches, .body = std::nullopt, .replayed = true};
+  Served replay{.branches = response.branches, .body = std::nullopt, .replayed = true};
   if (response.body.size() <= max_body) {
-    replay->body = response.body;
+    replay.body = response.body;
     body_bytes_ += response.body.size();
   }
+  calls_[key] = Stored{std::move(replay), handler_hash};
 
   const Instant now = std::chrono::steady_clock::now();
   done_.emplace_back(now, key);
@@ -75,7 +80,7 @@ void DedupCache::evict(Instant now) {
     if (!is_expired && !is_full) break;
 
     const auto it = calls_.find(done_.front().second);
-    body_bytes_ -= it->second->body.value_or(std::string()).size();
+    body_bytes_ -= it->second->served.body.value_or(std::string()).size();
     calls_.erase(it);
     done_.pop_front();
   }

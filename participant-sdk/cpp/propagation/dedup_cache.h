@@ -19,6 +19,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "participant-sdk/cpp/propagation/context.h"
@@ -35,10 +36,11 @@ class DedupCache {
     std::string branches;
     std::optional<std::string> body;  // nullopt if it exceeded max_body and was not cached
     bool replayed = false;
+    bool is_for_another_handler = false;  // than the one whose response this is
   };
   // Calls `run` unless the call is a duplicate. Returns nullopt if the first request is still running at
   // `until`.
-  [[nodiscard]] std::optional<Served> run_once(const Context& call,
+  [[nodiscard]] std::optional<Served> run_once(const Context& call, std::string_view handler,
                                                std::chrono::steady_clock::time_point until,
                                                const std::function<Response()>& run);
   // Remembers the call until `deadline`. Returns false if it was claimed before.
@@ -49,12 +51,16 @@ class DedupCache {
  private:
   using Key = std::pair<std::string, Path>;
   using Instant = std::chrono::steady_clock::time_point;
-  void store(const Key& key, const Response& response);
+  struct Stored {
+    Served served;
+    std::size_t handler_hash = 0;
+  };
+  void store(const Key& key, std::size_t handler_hash, const Response& response);
   void evict(Instant now);
 
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
-  std::map<Key, std::optional<Served>> calls_;  // the response for duplicates; nullopt while running
+  std::map<Key, std::optional<Stored>> calls_;  // the response for duplicates; nullopt while running
   std::deque<std::pair<Instant, Key>> done_;    // oldest first
   std::size_t body_bytes_ = 0;                  // total size of the cached bodies
   std::set<Key> claimed_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -10,6 +11,9 @@
 #include "common/base/strings.h"
 #include "participant-sdk/cpp/saga/step_json.h"
 #include "participant-sdk/cpp/support/errors.h"
+#include "participant-sdk/cpp/support/work_scope.h"
+
+#include "vow/tx.h"
 
 namespace vow::sdk {
 namespace {
@@ -75,6 +79,10 @@ class SagaRun {
   // If `compute` throws, ends the run and has it retried.
   std::string compute_value(const std::function<std::string()>& compute);
 
+  // Implements saga::wait_for().
+  std::string wait_for(const std::string& signal, std::chrono::milliseconds timeout,
+                       const std::string& fallback);
+
   [[nodiscard]] const std::string& id() const { return task_.saga; }
 
  private:
@@ -98,6 +106,7 @@ class SagaRun {
   std::int32_t position_ = 0;  // the number of outputs that the function has received
   bool has_ended_ = false;     // stays set if the function catches RunEnded
   bool has_warned_ = false;    // about a step after the end
+  std::set<std::string> received_signals_;
 };
 
 template <class Response>
@@ -170,10 +179,21 @@ std::string SagaRun::step(std::string encoded) {
   return response.__isset.output ? std::move(response.output) : unusable_output_marker(response.message);
 }
 
+std::string SagaRun::wait_for(const std::string& signal, std::chrono::milliseconds timeout,
+                              const std::string& fallback) {
+  if (received_signals_.contains(signal)) throw signal_already_received(id(), signal);
+  std::string body = step(encode_wait_step(signal, timeout, fallback));
+
+  // A fallback is indistinguishable from a body, and waiting again after it is correct.
+  if (fallback.empty()) received_signals_.insert(signal);
+  return body;
+}
+
 std::string SagaRun::compute_value(const std::function<std::string()>& compute) {
   std::string value;
   if (has_ended_ || position_ < task_.steps) return value;
 
+  const without_transaction not_replayed;
   const std::exception_ptr failure = capture_exception([&] { value = compute(); });
   if (failure) {
     report_failure(failure, /*is_retryable=*/true);
@@ -204,6 +224,7 @@ void SagaRun::report(const wire::EndSagaRequest& request) {
 
 void SagaRun::execute(const saga_function& function) {
   const std::exception_ptr failure = capture_exception([&] {
+    const WorkScope scope(WorkScope::SagaFunction{});
     saga handle(*this);
     wire::EndSagaRequest returned;
     returned.result = function(handle, task_.input);
@@ -355,7 +376,7 @@ void saga::sleep_until(const std::string& name, std::chrono::system_clock::time_
 
 std::string saga::wait_for(const std::string& signal, std::chrono::milliseconds timeout,
                            const std::string& fallback) {
-  return run_->step(sdk::encode_wait_step(signal, timeout, fallback));
+  return run_->wait_for(signal, timeout, fallback);
 }
 
 const std::string& saga::id() const { return run_->id(); }

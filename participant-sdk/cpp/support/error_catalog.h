@@ -29,6 +29,9 @@ inline constexpr sdk::ErrorTemplate<vow::unavailable, 2> lock_unavailable{
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> stopped{
     "VOW-5002", "'{}' was cancelled by its stop token before it began",
     "no work was done", {}};
+inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> stopped_before_commit{
+    "VOW-5002", "'{}' was cancelled by its stop token before its commit",
+    "its work is rolled back", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 0> used_after_fork{
     "VOW-5003", "cannot use a client that was created before fork(): its threads run in the parent process",
     "create a new client in the child process", {}};
@@ -38,6 +41,18 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 2> bad_options{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> commits_alone{
     "VOW-5004", "cannot {} inside a transaction: it would take effect even after a rollback, and again in each retry",
     "{}; if the work must be independent, declare a vow::without_transaction before it", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> lock_released_early{
+    "VOW-5004", "the lock '{}' was released before its transaction committed",
+    "use tx::lock(), fence with the lock first, or acquire it before the transaction; if the lock is unrelated, declare a vow::without_transaction before it", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 0> call_reused{
+    "VOW-5004", "one call was used for two requests or handlers, so the second would be taken for a duplicate, and not run",
+    "create a call with tx::call() for each request, and pass each request to serve() only once", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> transaction_in_saga_function{
+    "VOW-5004", "cannot begin '{}' in a saga's function: each replay would repeat it, and an abort would not compensate it",
+    "move the transaction into a step; to read a value, use saga::record()", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> signal_already_received{
+    "VOW-5004", "the saga has already received the signal '{}', and only the first signal of a name counts",
+    "give each signal a name of its own, such as 'instalment-2'", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 0> registered_saga{
     "VOW-5004", "a registered transaction cannot start a saga or perform a saga step",
     "start the saga after the commit, or use a transaction without the option `registered`", {}};

@@ -39,9 +39,7 @@ client_options validate_options(client_options options) {
     throw bad_options("coordinator_timeout must be positive", "allow for an election; the default is 5 s");
   }
 
-  // The timeout is added to points in time, which must not overflow.
-  constexpr std::chrono::milliseconds forever = std::chrono::years(30);
-  options.coordinator_timeout = std::min(options.coordinator_timeout, forever);
+  options.coordinator_timeout = bounded(options.coordinator_timeout);
 
   if (!options.log) options.log = log_to_standard_error;
   if (options.process.empty()) {

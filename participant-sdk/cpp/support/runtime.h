@@ -2,7 +2,9 @@
 // mutex.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -18,6 +20,11 @@
 namespace vow::sdk {
 
 [[nodiscard]] BackoffOptions backoff_options(const retry& policy);
+
+// Limits an application's timeout, such as milliseconds::max(), so that adding it to a time cannot overflow.
+[[nodiscard]] constexpr std::chrono::milliseconds bounded(std::chrono::milliseconds timeout) {
+  return std::clamp<std::chrono::milliseconds>(timeout, {}, std::chrono::years(30));
+}
 
 // Thread-safe.
 class Runtime {

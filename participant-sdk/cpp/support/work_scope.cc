@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "participant-sdk/cpp/support/errors.h"
+
 #include "vow/tx.h"
 
 namespace vow::sdk {
@@ -16,11 +18,29 @@ WorkScope::WorkScope(PreventCommit prevent_commit)
 
 WorkScope::~WorkScope() { innermost_scope = outer_; }
 
-bool WorkScope::is_active() { return innermost_scope != nullptr; }
+bool WorkScope::is_in_transaction() { return innermost_scope != nullptr && innermost_scope->prevent_commit_; }
+
+bool WorkScope::is_in_saga_function() { return innermost_scope != nullptr && !is_in_transaction(); }
 
 void WorkScope::reject(const misuse& cause) {
   innermost_scope->prevent_commit_(std::make_exception_ptr(cause));
   throw cause;
+}
+
+void WorkScope::note_acquired(const std::string& lock_name) {
+  if (is_in_transaction()) innermost_scope->unfenced_locks_.insert(lock_name);
+}
+
+void WorkScope::note_fenced(const std::string& lock_name) {
+  if (is_in_transaction()) innermost_scope->unfenced_locks_.erase(lock_name);
+}
+
+void WorkScope::note_released(const std::string& lock_name) {
+  if (!is_in_transaction() || innermost_scope->unfenced_locks_.erase(lock_name) == 0) return;
+
+  // Leave a failing body its own error, which a caller may expect.
+  if (std::uncaught_exceptions() > 0) return;
+  innermost_scope->prevent_commit_(std::make_exception_ptr(lock_released_early(lock_name)));
 }
 
 }  // namespace vow::sdk

@@ -4,6 +4,8 @@
 
 #include <exception>
 #include <functional>
+#include <set>
+#include <string>
 
 #include "vow/error.h"
 
@@ -15,18 +17,29 @@ class WorkScope {
   using PreventCommit = std::function<void(const std::exception_ptr& cause)>;
 
   explicit WorkScope(PreventCommit prevent_commit);
+  // Marks a saga's function, which is replayed, and has no transaction.
+  struct SagaFunction {};
+  explicit WorkScope(SagaFunction) : WorkScope(nullptr) {}
   ~WorkScope();
   WorkScope(const WorkScope&) = delete;
   WorkScope& operator=(const WorkScope&) = delete;
 
-  [[nodiscard]] static bool is_active();
+  [[nodiscard]] static bool is_in_transaction();
+  [[nodiscard]] static bool is_in_saga_function();
   // Throws `cause`, and makes the enclosing work fail with it even if the application catches it. Requires
-  // is_active().
+  // is_in_transaction().
   [[noreturn]] static void reject(const misuse& cause);
 
+  // These prevent the commit if the work acquires a named lock and releases it again, because the next holder
+  // would miss its writes. A fence makes that safe: its row stays locked until the commit.
+  static void note_acquired(const std::string& lock_name);
+  static void note_fenced(const std::string& lock_name);
+  static void note_released(const std::string& lock_name);
+
  private:
-  const PreventCommit prevent_commit_;
+  const PreventCommit prevent_commit_;  // empty in a saga's function
   const WorkScope* const outer_;
+  mutable std::set<std::string> unfenced_locks_;  // Only the scope's own thread uses it.
 };
 
 }  // namespace vow::sdk

@@ -460,7 +460,7 @@ void Transaction::roll_back_branch(Enlisted& enlisted) {
     if (enlisted.held) {
       finish_branch(enlisted, /*committed=*/false);
     } else if (enlisted.active_branch() != nullptr) {
-      enlisted.active_branch()->rollback();
+      roll_back_unprepared(*enlisted.active_branch());
     }
   } catch (const std::exception& failure) {
     core_.log(log_level::warning, fmt::format("cannot roll back branch {} of {} yet: {}", enlisted.resource,
@@ -478,6 +478,17 @@ void Transaction::roll_back_branch(Enlisted& enlisted) {
   if (enlisted.shared) {
     enlisted.shared.reset();
     core_.shared().drop(xid_, enlisted.id.branch);
+  }
+}
+
+void Transaction::roll_back_unprepared(branch& work) {
+  try {
+    work.rollback();
+  } catch (const misuse& failure) {
+    core_.log(log_level::error, failure.what());  // The application may no longer be waiting for a result.
+
+    const std::lock_guard lock(mutex_);
+    escaped_work_ = std::current_exception();
   }
 }
 

@@ -62,6 +62,7 @@ bool run_attempt(ClientCore& core, std::string_view name, const run_options& opt
     return true;
   } catch (const NeedsCoordinator&) {
     current->rollback();
+    current->throw_if_work_escaped();
     if (!current->needed_coordinator()) throw;  // An enclosing run() has to repeat its transaction.
     return run_attempt(core, name, options, body, attempts, /*needs_coordinator=*/true);
   } catch (...) {

@@ -27,6 +27,9 @@ run_options for_initiator(run_options options) {
   }
 
   options.share = false;
+  options.timeout = bounded(options.timeout);
+  options.outcome_timeout = bounded(options.outcome_timeout);
+  options.completion_timeout = bounded(options.completion_timeout);
   return options;
 }
 
@@ -36,7 +39,7 @@ Transaction::Transaction(ClientCore& core, std::string name, const run_options& 
     : core_(core),
       name_(std::move(name)),
       options_(for_initiator(options)),
-      deadline_(core.clock().now() + options.timeout) {
+      deadline_(core.clock().now() + options_.timeout) {
   core_.throw_if_forked();
 
   if (options_.registered) {
@@ -68,7 +71,7 @@ Transaction::Transaction(ClientCore& core, std::string name, const run_options& 
     : core_(core),
       name_(std::move(name)),
       options_(for_initiator(options)),
-      deadline_(core.clock().now() + options.timeout),
+      deadline_(core.clock().now() + options_.timeout),
       has_coordinator_(false) {
   core_.throw_if_forked();
 
@@ -77,7 +80,7 @@ Transaction::Transaction(ClientCore& core, std::string name, const run_options& 
   xid.begin_ms =
       static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
   xid.timeout_s = static_cast<std::uint32_t>(std::clamp<std::int64_t>(
-      std::chrono::ceil<std::chrono::seconds>(options.timeout).count(), 1, txn::Xid::max_timeout_s));
+      std::chrono::ceil<std::chrono::seconds>(options_.timeout).count(), 1, txn::Xid::max_timeout_s));
   xid.session = static_cast<std::uint32_t>(core_.random_below(txn::Xid::max_native_session)) + 1;
   xid.sequence = static_cast<std::uint32_t>(core_.random_below(txn::Xid::max_sequence)) + 1;
   xid_ = txn::to_string(xid);
@@ -454,8 +457,13 @@ std::exception_ptr Transaction::rollback_after(std::exception_ptr thrown) {
 
   span_.set_error(thrown);
   rollback();
+  if (escaped_work_) thrown = escaped_work_;
   span_.finish_after(thrown);  // if the commit or the vote has failed
   return thrown;
+}
+
+void Transaction::throw_if_work_escaped() const {
+  if (escaped_work_) std::rethrow_exception(escaped_work_);
 }
 
 std::pair<std::uint32_t, headers> Transaction::next_call(std::string_view host, access_mode mode) {
@@ -513,6 +521,7 @@ bool Transaction::has_prepared_branch_at(std::string_view host) const {
 }
 
 void Transaction::complete_call(std::uint32_t call_index, const headers& response_headers) {
+  note_success(call_index);
   if (is_seata_call(call_index)) {
     mark_completed(call_index, {});
     return;
@@ -529,6 +538,19 @@ void Transaction::complete_call(std::uint32_t call_index, const headers& respons
                                                 : fmt::format("the header {} is missing", branches_header);
   const rolled_back failure = bad_response(xid_, problem);
   fail_call(call_index, std::make_exception_ptr(failure));
+  throw failure;
+}
+
+// The service takes a second request with the same headers for a duplicate, and replays its first response.
+void Transaction::note_success(std::uint32_t call_index) {
+  const std::lock_guard lock(mutex_);
+  Call& call = calls_[call_index];
+  const bool is_repeated = call.completed && call.has_succeeded;
+  call.has_succeeded = true;
+  if (!is_repeated) return;
+
+  const misuse failure = call_reused(xid_);
+  if (!failure_) failure_ = std::make_exception_ptr(failure);
   throw failure;
 }
 
@@ -667,6 +689,9 @@ void Transaction::begin_commit() {
 
   if (const auto cause = rollback_cause()) std::rethrow_exception(cause);
   if (try_failure_) std::rethrow_exception(try_failure_);
+
+  // The body may have seen the request too, and returned before it had finished.
+  if (options_.stop.stop_requested()) throw stopped_before_commit(xid_, name_);
 
   stop_deadlock_tracking();
   if (const auto failed = call_failure()) std::rethrow_exception(failed);

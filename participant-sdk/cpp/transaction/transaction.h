@@ -168,7 +168,7 @@ class Transaction {
   // Sleeps. Returns false if a stop was requested.
   [[nodiscard]] bool sleep_for(std::chrono::milliseconds time) const;
   // Rolls back after the application threw. Returns the exception for the caller: the original, or a
-  // retryable rolled_back if the cause is transient.
+  // retryable rolled_back if the cause is transient, or the error of throw_if_work_escaped().
   [[nodiscard]] std::exception_ptr rollback_after(std::exception_ptr thrown);
   // Same as rollback_after(), for a served request. Lets the caller continue after an expected error, and
   // prefers an error that the handler has caught to the handler's own (docs/internals/participant-protocol.md).
@@ -176,6 +176,8 @@ class Transaction {
   // Rolls back without throwing for failed branches, which are rolled back when their connection closes or
   // their deadline passes.
   void rollback();
+  // Throws misuse if rollback() has found that the application committed a part of a branch by itself.
+  void throw_if_work_escaped() const;
   // Waits a limited time for all branches to confirm the rollback that an initiator has requested for a
   // registered transaction, if any. Throws if another client has committed it, or if `will_retry` and the
   // rollback has not finished.
@@ -238,6 +240,7 @@ class Transaction {
     std::string host{};     // set if the call may write
     bool is_seata = false;  // The response has no `vow-branches`.
     bool completed = false;
+    bool has_succeeded = false;           // as opposed to an expected error
     std::vector<preparation> branches{};  // from the response
     std::exception_ptr failure{};         // why the call is incomplete, if that is known
   };
@@ -251,6 +254,8 @@ class Transaction {
   void require_initiator(std::string_view feature) const;
 
   [[nodiscard]] bool is_seata_call(std::uint32_t call_index) const;
+  // Throws, and prevents the commit, if the call has already been completed by a successful response.
+  void note_success(std::uint32_t call_index);
   void mark_completed(std::uint32_t call_index, std::vector<preparation> branches);
   // Returns whether an earlier call has left a prepared branch, with its writes, at the host.
   [[nodiscard]] bool has_prepared_branch_at(std::string_view host) const;
@@ -343,6 +348,7 @@ class Transaction {
   void refuse();
   void finish_branch(Enlisted& enlisted, bool committed);
   void roll_back_branch(Enlisted& enlisted);
+  void roll_back_unprepared(branch& work);
   void finish(bool committed);
   void leave_in_doubt(const std::vector<Enlisted*>& prepared);
 
@@ -366,6 +372,7 @@ class Transaction {
   std::uint64_t start_time_ms_ = 0;            // first attempt's start, by the coordinator's clock
   std::vector<std::string> remote_resources_;  // a participant's view of the callers' resources
   std::optional<wire::TransactionResponse> rollback_response_;
+  std::exception_ptr escaped_work_;  // guarded by `mutex_` during rollback(), whose branches run in parallel
   TraceSpan span_;
 
   // Guards the members below until the transaction is closed. It is never held during a wait or a callback. A

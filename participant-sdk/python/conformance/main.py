@@ -152,6 +152,11 @@ class Bank:
     def perform(self, work: Json) -> None:
         if "tenant" in work:
             TENANT.set(work["tenant"])
+        if locked := work.get("locked"):
+            with self.client.lock(locked["name"]) as lock:
+                if locked.get("fence"):
+                    self.database.fence(lock)
+                self.perform(locked["work"])
         if "xa" in work:
             with ignoring_errors(work.get("ignore")):
                 self.execute(self.database.connection(), work["xa"])

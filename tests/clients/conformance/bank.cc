@@ -281,6 +281,12 @@ class Bank {
   };
 
   void perform(vow::tx& tx, const Object& work, Sessions& sticky) {
+    if (const auto locked = work.getObject("locked")) {
+      const vow::lock held = client_.lock(text(*locked, "name"));
+      if (locked->optValue("fence", false)) resource_->fence(tx, held);
+      perform(tx, *locked->getObject("work"), sticky);
+    }
+
     try {
       if (work.has("xa")) run_in_branch_(tx, work.get("xa"));
     } catch (const std::exception&) {

@@ -201,6 +201,22 @@ class Mistakes(ConformanceTest):
         self.assertEqual(initiator.post("/wait", id=saga, timeout_ms=30_000)["state"], "completed")
         self.assertEqual(journal.final(initiator) + journal.final(service), [])
 
+    @on_postgres
+    def test_lock_that_ends_before_the_commit_needs_a_fence(self, bank, initiator, service):
+        journal = Journal(bank)
+
+        def run(program, fence):
+            work = {"locked": {"name": "coupon", "fence": fence, "work": {"xa": [journal.write(f"fence={fence}")]}}}
+            work = work if program is initiator else {"call": program.call(work)}
+            return initiator.post("/run", work=work, timeout_ms=30_000, attempts=1)
+
+        for program in (initiator, service):
+            rejected = run(program, fence=False)
+            self.assert_outcome(rejected, "rolled_back")
+            self.assertIn("was released before its transaction committed", rejected["message"])
+            self.assert_outcome(run(program, fence=True), "committed")
+        self.assertEqual(journal.final(initiator) + journal.final(service), ["fence=True"] * 2)
+
 
 class PoolHooks(ConformanceTest):
     """The hook of the application's pool selects the tenant of each connection."""

@@ -63,12 +63,13 @@ class Sagas(ConformanceTest):
         self.assertEqual(transfer.wait(second, saga).get("state"), "compensated")
         self.assertEqual(first.database.effects()[transfer.id], ["compensate", "execute"])
 
-    def test_bug_in_the_function_stalls_the_saga_until_it_is_fixed(self):
+    def bank_with_empty_status(self):
         # On the shared cluster, the findings about earlier tests' programs could fill the status.
         bank = self.private_bank("status")
         self.populate(bank, "sqlite")
-        first, second = bank.programs
+        return bank
 
+    def assert_stalls(self, bank, saga, error):
         def finding():
             self.assertEqual(bank.cluster.get(f"/v1/sagas/{saga}")["state"], "running")
             status = json.loads(bank.cluster.vow("status", "--output=json", exit_codes=(0, 1, 2)))
@@ -77,19 +78,33 @@ class Sagas(ConformanceTest):
                     return candidate
             raise OSError(f"none for {saga} in {status['findings']}")
 
+        found = wait_until("the status reports the saga", finding, interval=0.2)
+        self.assertEqual(found["kind"], "saga_function_failing")
+        self.assertIn(error, found["error"])
+
+    def test_bug_in_the_function_stalls_the_saga_until_it_is_fixed(self):
+        bank = self.bank_with_empty_status()
+        first, second = bank.programs
+
         bug = bank.sandbox.directory() / "bug"
         bug.touch()
         transfer = bank.transfer("saga")
         debit, credit = transfer.steps()
         saga = transfer.start(second, first.name, [debit | {"bug": str(bug)}, credit])
-
-        found = wait_until("the status reports the saga", finding, interval=0.2)
-        self.assertEqual(found["kind"], "saga_function_failing")
-        self.assertIn("no discount", found["error"])
+        self.assert_stalls(bank, saga, "no discount")
 
         bug.unlink()
         self.assertEqual(transfer.wait(second, saga).get("state"), "completed")
         bank.check()
+
+    def test_second_wait_for_a_received_signal_stalls_the_saga(self):
+        bank = self.bank_with_empty_status()
+        program = bank.programs[0]
+
+        waits = [{"name": "instalment", "wait": True}] * 2
+        saga = program.post("/start", saga=program.name, input=waits, key="instalments")["id"]
+        program.post("/signal", id=saga, signal="instalment", body=None)
+        self.assert_stalls(bank, saga, "has already received the signal")
 
     @on_each_database
     def test_compensation_fails_while_its_row_is_lost(self, bank, first, _):

@@ -219,6 +219,25 @@ TEST_F(ServeTest, DeduplicatesConcurrentRetry) {
   expect_orders(1);
 }
 
+TEST_F(ServeTest, RejectsOneCallForTwoRequests) {
+  const auto pay_twice = [&](tx& txn) {
+    call payment_call = txn.call();
+    payment_call.complete(pay(payment_call.headers()).headers);
+    EXPECT_THROW(payment_call.complete(pay(payment_call.headers()).headers), misuse);
+  };
+  EXPECT_THROW(shop_.run("order", pay_twice), misuse);
+  expect_orders(0);
+}
+
+TEST_F(ServeTest, RejectsOneRequestForTwoHandlers) {
+  const auto pay_and_audit = [&](const headers& request) {
+    (void)pay(request);
+    return payments_.serve("audit", request, [&](tx& txn) { accounts_.enlist(txn).add("audit", 1); }).headers;
+  };
+  EXPECT_THROW(shop_.run("order", [&](tx& txn) { order(txn, pay_and_audit); }), misuse);
+  expect_orders(0);
+}
+
 TEST_F(ServeTest, ReplaysResponseBody) {
   int receipts = 0;
   const auto pay_for_receipt = [&](const headers& request) {

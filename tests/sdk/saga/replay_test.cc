@@ -270,7 +270,7 @@ TEST_F(SagaReplay, UnusableOutputFailsItsUseWithTheCause) {
   // The test kit has no HTTP steps, so copies of a large signal exhaust the saga's allowance instead.
   const auto worker = start_worker("worker", [](saga& s, const std::string& input) {
     std::string large;
-    for (int i = 0; i < 3; ++i) large = s.wait_for("document");
+    for (int i = 0; i < 3; ++i) large = s.wait_for("document", 1h, "null");
     return input == "1" ? s.step("pay", {.call = "shop/book", .input = large, .pivot = true}) : large;
   });
   for (const char* input : {"1", "2"}) {
@@ -280,6 +280,23 @@ TEST_F(SagaReplay, UnusableOutputFailsItsUseWithTheCause) {
     expect_stalled(id, "is unusable: the saga's values");
   }
   EXPECT_EQ(trace(), "");
+}
+
+TEST_F(SagaReplay, TransactionIsAllowedOnlyInARecordedValue) {
+  const auto worker = start_worker("worker", [&](saga& s, const std::string& input) {
+    const auto read = [&] { return app_.run("read", [](tx&) { return std::string("7"); }); };
+    return input == "1" ? s.record("price", read) : read();
+  });
+  EXPECT_EQ(outcome_of(start("1")).result, "7");
+  expect_stalled(start("2"), "cannot begin 'read' in a saga's function");
+}
+
+TEST_F(SagaReplay, LongestWaitDoesNotOverflow) {
+  const auto worker = start_worker("worker", [](saga& s, const std::string& input) {
+    s.sleep("nap", 200ms);
+    return input;
+  });
+  EXPECT_EQ(app_.wait_for_saga(start(), std::chrono::milliseconds::max()).state, saga_state::completed);
 }
 
 TEST_F(SagaReplay, RetryingAfterTheEndOfTheRunIsSlowedAndLogged) {

@@ -11,6 +11,8 @@
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/support/error_text.h"
 
+#include "vow/relay.h"
+
 namespace vow::sdk {
 namespace {
 
@@ -30,6 +32,10 @@ template <class Body>
 constexpr bool runs = requires(client& owner, Body body) { owner.run("", body); };
 template <class Body>
 constexpr bool runs_async = requires(client& owner, Body body) { owner.run_async("", body, {}); };
+template <class Body>
+constexpr bool tries = requires(client& owner, Body body) { owner.try_run("", {}, body); };
+template <class Deliver>
+constexpr bool makes_sink = requires(Deliver deliver) { make_sink("", deliver); };
 template <class Result>
 using Returning = Result (*)(tx&);
 
@@ -49,6 +55,13 @@ TEST(Bodies, AmbiguousOrDiscardedStatusDoesNotCompile) {
   EXPECT_FALSE(runs_async<Returning<bool>>);
   EXPECT_FALSE(runs_async<Returning<std::error_code>>);
   EXPECT_FALSE(runs_async<Returning<decision<int>>>);
+
+  EXPECT_TRUE(tries<Returning<int>>);
+  EXPECT_FALSE(tries<Returning<std::error_code>>);
+  EXPECT_FALSE(tries<Returning<decision<int>>>);
+
+  EXPECT_TRUE(makes_sink<void (*)(const message&)>);
+  EXPECT_FALSE(makes_sink<bool (*)(const message&)>);
 
   EXPECT_TRUE((std::constructible_from<hook, void (*)(const branch_info&, std::string&)>));
   EXPECT_FALSE((std::constructible_from<hook, bool (*)(const branch_info&, std::string&)>));
@@ -122,7 +135,6 @@ TEST_F(ResultTest, RollbackReturnsTheValueWithoutARetry) {
   EXPECT_EQ(attempts, 1);
   EXPECT_EQ(callbacks, "rollback");
   EXPECT_EQ(FakeBranch::alive, 0);
-  EXPECT_EQ(client_.try_run("buy", {}, [](tx&) { return rollback_with(4); }).value(), 4);
 }
 
 TEST_F(ResultTest, StatusDoesNotHideATransientFailure) {

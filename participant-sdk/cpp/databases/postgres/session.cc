@@ -124,6 +124,13 @@ void Session::begin(const preparation& id, std::chrono::milliseconds lock_timeou
       "begin{}{}; set local lock_timeout = {}; ", levels[static_cast<int>(options_.isolation)],
       mode == access_mode::read_only ? " read only" : "", std::max<std::int64_t>(1, lock_timeout.count()));
   if (!options_.session_sql.empty()) sql += options_.session_sql + "; ";
+
+  witness_.clear();
+  if (!id.is_barrier() && mode == access_mode::read_write) {
+    ++begun_branches_;
+    witness_ = fmt::format("{}/{}", id.nonce, begun_branches_);
+    sql += fmt::format("set vow.witness = '{}'; ", witness_);
+  }
   sql += fmt::format("set local vow.nonce = '{}'; {}", id.nonce, work_role_);
 
   // Query the PID, which changes behind a pooler. A read-only transaction needs the query too: after its
@@ -145,10 +152,14 @@ std::string Session::prepare_sql(const preparation& id) const {
 std::string Session::commit_sql() const { return full_reset_sql() + durable_sql_ + "commit"; }
 
 bool Session::try_rollback() noexcept {
+  was_committed_by_application_ = false;
   try {
     end_work();
     clear_deadline();
-    run("rollback; " + full_reset_sql());
+
+    const sql::query_result witness = run("rollback; select pg_catalog.current_setting('vow.witness', true)");
+    was_committed_by_application_ = !witness_.empty() && witness.rows.at(0).at(0) == witness_;
+    if (!reset_sql_.empty()) run(full_reset_sql());
     return true;
   } catch (const std::exception&) {
     return false;

@@ -43,6 +43,8 @@ class Session final : public sql::Session {
   [[nodiscard]] std::string commit_sql() const;
   // Returns false if the session must be closed, which rolls back too.
   [[nodiscard]] bool try_rollback() noexcept;
+  // Returns whether try_rollback() has found that the application committed the `xa` branch that begin() began.
+  [[nodiscard]] bool was_committed_by_application() const { return was_committed_by_application_; }
 
   // Returns SQL that makes the current transaction wait for synchronous standbys, and report a cancelled
   // wait.
@@ -73,6 +75,11 @@ class Session final : public sql::Session {
   bool was_writable_ = false;
   bool is_behind_pooler_ = false;
   std::int64_t backend_pid_ = 0;
+
+  // An `xa` branch sets this value for the session. A rollback reverts that, unless a COMMIT has preceded it.
+  std::string witness_;
+  std::uint64_t begun_branches_ = 0;
+  bool was_committed_by_application_ = false;
 };
 
 // Returns true if a COMMIT or PREPARE may have taken effect despite this error. For example, a cancellation

@@ -179,6 +179,7 @@ void XaBranch::rollback() {
   if (state_ == State::active) {
     Server::Lease conn = take_session();
     const bool is_rolled_back = conn->try_rollback();
+    if (conn->was_committed_by_application()) throw failures::ended_by_application(id_);
     if (is_rolled_back && !is_session_read_only_) conn.release();
     return;
   }

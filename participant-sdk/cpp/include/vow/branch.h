@@ -114,7 +114,8 @@ class VOW_EXPORT branch {
   /// Commits a prepared branch. May be retried after an exception, and must succeed if another process has
   /// already committed the branch.
   virtual void commit() = 0;
-  /// Rolls back the branch, whether or not it is prepared. May be retried after an exception.
+  /// Rolls back the branch, whether or not it is prepared. May be retried after an exception. Throws misuse
+  /// if the application has committed some of the branch's work by itself.
   virtual void rollback() = 0;
   /// Lets other processes finish this prepared branch, if it holds something that prevents that. Called
   /// repeatedly while this process is cut off from the cluster. Must not block.

@@ -48,7 +48,8 @@ class VOW_EXPORT call {
   /// Returns the headers to send with the request.
   [[nodiscard]] vow::headers headers() const { return headers_; }
   /// Completes the call with the headers of a successful response. Header names are case-insensitive. Throws
-  /// if the `vow-branches` header is missing or malformed, unless the call is from tx::seata_call().
+  /// if the `vow-branches` header is missing or malformed, unless the call is from tx::seata_call(). Throws misuse
+  /// if the call has already succeeded, because each request needs a call of its own.
   void complete(const vow::headers& response_headers);
   /// Completes the call with the headers of an error response that the application expects, such as a 404.
   /// Returns false, and leaves the call incomplete, unless the service confirms that the request had no effect.

@@ -138,6 +138,7 @@ struct run_options {
   /// How long a successful commit waits for the branches in other processes to finish. A registered
   /// transaction also waits this long for its final rollback.
   std::chrono::milliseconds completion_timeout{5'000};
+  /// Cancels waits, and prevents a commit that has not begun.
   std::stop_token stop{};
   /// Applies to serve() only. If true, all calls of a transaction that this process serves use the same
   /// branches and see each other's changes. The branches are prepared at commit time, which costs an extra
@@ -229,7 +230,9 @@ class VOW_EXPORT client {
     return run(name, run_options{}, std::forward<Body>(body));
   }
   /// Same as run(), but returns a vow::error instead of throwing it. Other exceptions from `body` propagate.
+  /// `body` cannot return a status or a decision, because `ok()` must mean that the transaction has committed.
   template <transaction_body<tx&> Body>
+    requires fails_by_throwing<Body, tx&>  // Use run() for a body whose result can request a rollback.
   auto try_run(std::string_view name, const run_options& options, Body&& body) -> result<body_value<Body>> {
     try {
       if constexpr (std::is_void_v<body_value<Body>>) {

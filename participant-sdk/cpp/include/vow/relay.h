@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "vow/blocking.h"
 #include "vow/export.h"
 #include "vow/resource.h"
 
@@ -90,7 +91,7 @@ class VOW_EXPORT sink {
 
 /// Returns a sink that calls `deliver` for one message at a time. An exception rejects that message.
 [[nodiscard]] VOW_EXPORT std::shared_ptr<sink> make_sink(std::string name,
-                                                         std::function<void(const message&)> deliver);
+                                                         blocking_function<const message&> deliver);
 
 /// Assigns topics to a sink. The first route that matches a topic applies. Routes may share a sink.
 struct route {

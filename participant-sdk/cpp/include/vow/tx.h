@@ -55,9 +55,9 @@ class VOW_EXPORT tx {
   /// must happen. Exceptions from it are logged.
   ///
   /// In the initiator, the callback runs on the committing thread. In a called service, it runs on a client
-  /// thread after the service's branches have finished, and not at all if they were read-only.
+  /// thread after the service's branches have finished, and not at all if all have access_mode::read_only.
   void after_commit(blocking_function<> callback);
-  /// Same as after_commit(), but for a rollback.
+  /// Same as after_commit(), but for a rollback. It belongs to one attempt, so a retry may still commit.
   void after_rollback(blocking_function<> callback);
 
   /// Starts a saga if and only if this transaction commits, and returns the saga's id for

@@ -30,6 +30,7 @@ import (
 
 type work struct {
 	Tenant       string
+	Locked       *lockedWork
 	XA           []string
 	TCC          *transfer
 	Saga         *struct{ Saga, Input json.RawMessage }
@@ -39,6 +40,12 @@ type work struct {
 	Ignore, Fail bool
 	Status       int
 	Catch        bool
+}
+
+type lockedWork struct {
+	Name  string
+	Fence bool
+	Work  work
 }
 
 type call struct {
@@ -253,6 +260,12 @@ func (b *bank) perform(ctx context.Context, w work) error {
 		ctx = context.WithValue(ctx, tenantKey{}, w.Tenant)
 	}
 
+	if w.Locked != nil {
+		if err := b.performLocked(ctx, w.Locked); err != nil {
+			return err
+		}
+	}
+
 	if err := b.execAll(ctx, w.XA); err != nil && !w.Ignore {
 		return err
 	}
@@ -293,6 +306,21 @@ func (b *bank) perform(ctx context.Context, w work) error {
 		return errors.New("the work failed as requested")
 	}
 	return nil
+}
+
+func (b *bank) performLocked(ctx context.Context, locked *lockedWork) error {
+	lock, err := b.client.Lock(ctx, locked.Name, vow.LockOptions{})
+	if err != nil {
+		return err
+	}
+	defer lock.Unlock()
+
+	if locked.Fence {
+		if err := b.resource.Fence(ctx, lock); err != nil {
+			return err
+		}
+	}
+	return b.perform(ctx, locked.Work)
 }
 
 func (c *call) send(ctx context.Context) error {

@@ -136,6 +136,77 @@ TEST_F(MistakesInPostgres, AbortIsReportedWithoutARetry) {
   EXPECT_EQ(database_.outside(total), "0");
 }
 
+// Nothing can undo the write, so the caller must not believe in a rollback, and a retry must not repeat it.
+TEST_F(MistakesInPostgres, RawCommitIsReportedByARollback) {
+  const auto escaped = error_with("VOW-5217", "they are not rolled back");
+  const auto commit_tea = [&](tx& txn) {
+    raise(txn, raise_tea);
+    raise(txn, "commit; begin");
+  };
+
+  const auto with_result = [&](tx& txn) {
+    commit_tea(txn);
+    return rollback_with(0);
+  };
+  EXPECT_THAT(thrown_text([&] { (void)client_.run("raise", with_result); }), escaped);
+
+  const auto with_conflict = [&](tx& txn) {
+    commit_tea(txn);
+    raise(txn, "do $$ begin raise serialization_failure; end $$");
+  };
+  EXPECT_THAT(thrown_text([&] { client_.run("raise", with_conflict); }), escaped);
+
+  tx caller = client_.begin("raise");
+  const auto refuse = [&](tx& served) {
+    commit_tea(served);
+    throw service::http_error(402, "declined");
+  };
+  EXPECT_THAT(thrown_text([&] { (void)client_.serve("pay", caller.call().headers(), refuse); }), escaped);
+  commit_tea(caller);
+  EXPECT_THAT(thrown_text([&] { client_.rollback(caller); }), escaped);
+
+  EXPECT_EQ(database_.outside(total), "4");
+}
+
+TEST_F(MistakesInPostgres, LockThatEndsInsideTheBodyNeedsAFence) {
+  const auto raise_under_lock = [&](bool is_fenced) {
+    client_.run("raise", [&](tx& txn) {
+      const lock held = client_.lock("prices");
+      if (is_fenced) prices_->fence(txn, held);
+      raise(txn, raise_tea);
+    });
+  };
+  EXPECT_THAT(thrown_text([&] { raise_under_lock(false); }), error_with("VOW-5004", "tx::lock()"));
+  raise_under_lock(true);
+
+  client_.run("raise", [&](tx& txn) {
+    raise(txn, raise_tea);
+    const without_transaction unrelated;
+    const lock held = client_.lock("prices");
+  });
+  EXPECT_EQ(database_.outside(total), "2");
+}
+
+TEST_F(MistakesInPostgres, BodyThatReturnsAfterAStopRequestDoesNotCommit) {
+  std::stop_source shutdown;
+  const auto body = [&](tx& txn) {
+    raise(txn, raise_tea);
+    shutdown.request_stop();
+  };
+  EXPECT_EQ(code_of([&] { client_.run("raise", {.stop = shutdown.get_token()}, body); }), "VOW-5002");
+  EXPECT_EQ(database_.outside(total), "0");
+}
+
+TEST_F(MistakesInPostgres, LongestTimeoutsDoNotOverflow) {
+  constexpr auto longest = std::chrono::milliseconds::max();
+  const run_options unlimited{.timeout = longest, .outcome_timeout = longest, .completion_timeout = longest};
+  const std::string xid = client_.run("raise", unlimited, [&](tx& txn) {
+    raise(txn, raise_tea);
+    return txn.xid();
+  });
+  EXPECT_EQ(client_.wait_for_outcome(xid, longest), outcome::committed);
+}
+
 TEST_F(MistakesInPostgres, SharedConnectionIsRejectedAndStaysOpen) {
   const std::shared_ptr<pqxx::connection> shared = database_.connect()();
   const auto reuse = [&] { return std::shared_ptr(shared); };
