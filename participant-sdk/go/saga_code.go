@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"reflect"
 	"regexp"
+	"slices"
 	"time"
 
 	"vow.invalid/vow/internal/errs"
@@ -34,7 +35,8 @@ type Saga struct {
 	recorded int // steps that the coordinator has
 	position int
 	ended    bool
-	fault    error // the latest error that the SDK has raised in this run
+	received []string // the names of signals
+	fault    error    // the latest error that the SDK has raised in this run
 }
 
 type sagaHandler func(*Saga, json.RawMessage) (any, error)
@@ -273,8 +275,22 @@ type WaitOptions struct {
 	Default any           // the body after the timeout; if it is nil, the saga aborts instead
 }
 
-// WaitFor waits for a signal from [Client.SignalSaga], and yields its body.
+// WaitFor waits for a signal from [Client.SignalSaga], and yields its body. Only the first signal of a name counts,
+// so waiting for it again fails, unless the earlier wait had a default.
 func (s *Saga) WaitFor(signal string, options WaitOptions, output any) error {
+	if slices.Contains(s.received, signal) {
+		s.fault = errs.BadOptions.With(
+			"the saga has already received the signal '"+signal+"', and only the first signal of a name counts",
+			"give each signal a name of its own, such as 'instalment-2'")
+		return s.fault
+	}
+
 	wait := waitJSON{signal, Duration(options.Timeout), options.Default}
-	return s.take(stepJSON{Name: signal, WaitFor: &wait}, output)
+	err := s.take(stepJSON{Name: signal, WaitFor: &wait}, output)
+
+	// A default is indistinguishable from a body, and waiting again after it is correct.
+	if err == nil && options.Default == nil {
+		s.received = append(s.received, signal)
+	}
+	return err
 }

@@ -173,7 +173,9 @@ class Markers(ConformanceTest):
             error = branch.call()
             branch.roll_back()
 
-            self.assertEqual(error and error.get("code"), "VOW-5217" if is_postgres else "VOW-5238", (ending, error))
+            # An SDK that sees the statement may reject it before it is sent.
+            codes = ["VOW-5217" if is_postgres else "VOW-5238"] + ["VOW-5004"] * self.sdk.is_ambient
+            self.assertIn(error and error.get("code"), codes, (ending, error))
             self.assertEqual(branch.marker(), [], ending)
 
         service.network.heal()

@@ -186,6 +186,15 @@ class Mistakes(ConformanceTest):
         self.on_banks(scenario, [name for name in MYSQL_FAMILY if name in self.sdk.xa_databases])
 
     @on_postgres
+    def test_commit_in_a_script_is_rejected_or_reported(self, bank, initiator, _):
+        journal = Journal(bank)
+        work = {"xa": [f"BEGIN; {journal.write('script')}; COMMIT;"], "fail": True}
+        response = initiator.post("/run", work=work, timeout_ms=30_000, attempts=1)
+
+        # The application's own error would claim that nothing has happened.
+        self.assertIn((response["code"], journal.final(initiator)), [("VOW-5004", []), ("VOW-5217", ["script"])], response)
+
+    @on_postgres
     def test_signal_in_a_transaction_is_rejected(self, bank, initiator, service):
         journal = Journal(bank)
         saga = initiator.post("/start", saga=initiator.name, input=[{"name": "go", "wait": True}], key="signalled")["id"]

@@ -158,7 +158,7 @@ class Transactions(ConformanceTest):
             self.assert_outcome(response, "rolled_back")
             self.assertEqual(bank.check()[transfer], "rolled_back")
             if initiator.database.server.name == "postgres":
-                self.assert_error(response, "VOW-5217")
+                self.assertIn(response["code"], ("VOW-5004", "VOW-5217"), response)
 
         self.on_banks(scenario, self.sdk.xa_databases)
 
