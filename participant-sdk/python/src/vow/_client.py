@@ -27,7 +27,7 @@ from ._snapshot.scope import SnapshotScope
 from ._steps import Step, finished
 from ._threads import EventLoop, Lazy, log, new_lock
 from ._transaction.attempt import CURRENT
-from ._transaction.context import essential, in_transaction, reject_in_local
+from ._transaction.context import essential, in_transaction, reject_in_local, watch_release
 from ._transaction.dependencies import guard_dependencies
 from ._transaction.initiator import Initiator
 from ._transaction.interface import Options, Transaction
@@ -354,12 +354,20 @@ class Client:
     def lock(
         self, name: str, *, timeout: float = 60, shared: bool = False, on_lost: Callable[[], object] | None = None
     ) -> Lock:
-        """Acquires a named lock. Raises LockTimeout, Deadlock or Unavailable."""
-        return cast(Lock, self._runtime.locks.acquire(name, timeout, shared, queue=True, on_lost=on_lost))
+        """Acquires a named lock. Raises LockTimeout, Deadlock or Unavailable.
+
+        In a transaction or local transaction, a release before the commit prevents that, unless a fence has preceded.
+        """
+        lock = cast(Lock, self._runtime.locks.acquire(name, timeout, shared, queue=True, on_lost=on_lost))
+        watch_release(lock)
+        return lock
 
     def try_lock(self, name: str, *, shared: bool = False, on_lost: Callable[[], object] | None = None) -> Lock | None:
         """Acquires a named lock if it is free, and otherwise returns None."""
-        return self._runtime.locks.acquire(name, _TRY_LOCK_TIMEOUT, shared, queue=False, on_lost=on_lost)
+        lock = self._runtime.locks.acquire(name, _TRY_LOCK_TIMEOUT, shared, queue=False, on_lost=on_lost)
+        if lock:
+            watch_release(lock)
+        return lock
 
     @property
     def _runtime(self) -> Runtime:

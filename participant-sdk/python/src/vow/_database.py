@@ -18,7 +18,7 @@ from ._names import MAX_LOCK_NAME_BYTES, checked_name
 from ._resource.connector import Connector
 from ._resource.resource import Resource
 from ._resource.work import Work
-from ._transaction.context import essential
+from ._transaction.context import current_attempt, essential
 from ._transaction.enlistment import current_work, require_transaction
 
 T = TypeVar("T")
@@ -58,6 +58,11 @@ class Database(Generic[C]):
 
         `lock` may also be a name and a token from another process. Call this method before the first read.
         """
+        if lock is None:
+            with essential():
+                message = f"fence() on {self.name} needs a lock, but has got None"
+                raise misuse(message, "check the result of try_lock(), which is None if the lock has another holder")
+
         work = current_work(self._resource)
         name, token = (lock.name, lock.token) if isinstance(lock, Lock) else lock
 
@@ -71,7 +76,10 @@ class Database(Generic[C]):
             is_latest = work.guarded(_raise_fence, work, table, name, int(token))
             if not is_latest:
                 raise fail("lock_is_lost", name, f"{self.name} has seen a later token than {token}")
+
             work.has_written = True
+            transaction = self._resource.find_local() or current_attempt()
+            transaction.fences.add((name, int(token)))
         except work.link.DRIVER_ERROR as error:
             if work.link.classify(error):
                 failure = fail("row_held", f"the fence of '{name}'", self.name, error)

@@ -81,7 +81,7 @@ class Failures:
 
     def __init__(self) -> None:
         self.first: BaseException | None = None
-        self.unawaited: list[Error] = []  # one for each coroutine that must finish before the commit
+        self.obstacles: list[Error] = []  # only a commit raises these, so they never replace another error
 
     def add(self, error: BaseException) -> None:
         self.first = self.first or error
@@ -89,8 +89,8 @@ class Failures:
     def check(self) -> None:
         if self.first:
             raise self.first
-        if self.unawaited:
-            raise self.unawaited[0]
+        if self.obstacles:
+            raise self.obstacles[0]
 
 
 _KINDS: list[type[Error]] = [Error, ServiceError, LockLost, *Error.__subclasses__()]

@@ -34,6 +34,7 @@ class Lock:
         self._lease = lease
         self._number = next(lease.numbers)
         self._on_lost = on_lost
+        self._on_release: Callable[[], None] | None = None
         self._released = False
         self._revoked = False
         self.name = name
@@ -48,6 +49,9 @@ class Lock:
     def release(self) -> None:
         if not self._released:
             self._released = True
+            if self._on_release:
+                self._on_release()
+
             self._lease.locks.pop(self._number, None)
             self._lease.releasing.add(self._number)
             self._lease.release(self._number)

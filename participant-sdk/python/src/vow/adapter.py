@@ -184,7 +184,7 @@ class EnlistedDatabase(Database[None]):
         self.require_transaction(call)
         transaction = self._resource.find_local() or current_attempt()
         mistake = misuse(f"{call} on {self.name} has not finished before the commit", "await the call")
-        transaction.failures.unawaited.append(mistake)
+        transaction.failures.obstacles.append(mistake)
 
         async def run() -> T:
             try:
@@ -193,7 +193,7 @@ class EnlistedDatabase(Database[None]):
                 transaction.fail(mistake)
                 raise
             finally:
-                transaction.failures.unawaited.remove(mistake)
+                transaction.failures.obstacles.remove(mistake)
 
         return run()
 

@@ -62,6 +62,7 @@ class Work(Guard[C]):
         self.branch = branch
         self.enclosing = enclosing
         self.failures = Failures()
+        self.fences: set[tuple[str, int]] = set()  # the names and tokens; only of a local transaction
         self.callbacks: list[Callback] = []  # only without an enclosing transaction
         self.savepoint = self._new_savepoint()
         self.deadline = math.inf

@@ -55,6 +55,7 @@ class Attempt(Transaction):
         self.calls = Calls()
         self.hooks = Hooks()
         self.failures = Failures()
+        self.fences: set[tuple[str, int]] = set()  # the names and tokens with which its xa branches have fenced
         self.response_headers = {}
         self._errors: list[Error] = []  # explain the failure of a handler
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 
 from .._callbacks import Callback
 from .._errors import misuse
+from .._locks import Lock
 from .._resource.work import LOCAL
 from .._snapshot.scope import SNAPSHOT
 from .attempt import CURRENT, Attempt
@@ -57,6 +58,27 @@ def reject_in_snapshot(what: str) -> None:
     """Raises Misuse in a snapshot's block, because the queries of a transaction would read outside the snapshot."""
     if SNAPSHOT.get():
         raise misuse(f"cannot begin {what} in a snapshot", "begin it after the block, or in vow.without_transaction()")
+
+
+def watch_release(lock: Lock) -> None:
+    """Makes the release of a new lock prevent the commit of the caller's transaction, unless that has fenced with it.
+
+    The next holder would miss the uncommitted writes. After a fence, it waits for the fence's row until the commit.
+    """
+    transaction = LOCAL.get()[-1] if LOCAL.get() else CURRENT.get()
+    if transaction is None:
+        return
+
+    def on_release() -> None:
+        if (lock.name, lock.token) not in transaction.fences:
+            message = f"the lock '{lock.name}' was released before its transaction committed"
+            remedy = (
+                "fence with it first, or acquire it before the transaction; for an unrelated lock, use "
+                "vow.without_transaction()"
+            )
+            transaction.failures.obstacles.append(misuse(message, remedy))
+
+    lock._on_release = on_release
 
 
 def prevent_commit(error: BaseException) -> None:
