@@ -14,6 +14,7 @@ from ._drivers.link import C
 from ._errors import misuse
 from ._resource.resource import Resource
 from ._resource.work import LOCAL
+from ._sagas import reject_in_saga
 from ._threads import EventLoop, outlast_cancellation
 from ._transaction.attempt import CURRENT
 from ._transaction.context import reject_in_snapshot
@@ -72,6 +73,7 @@ class LocalScope(Generic[C]):
 @contextlib.contextmanager
 def _local_transaction(resource: Resource[C]) -> Iterator[C]:
     reject_in_snapshot("a local transaction")
+    reject_in_saga("a local transaction")
     if attempt := CURRENT.get():
         remedy = "remove local() to join the transaction, or commit separately in vow.without_transaction()"
         attempt.reject(misuse(f"cannot begin a local transaction of {resource.name} in a transaction", remedy))

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 import math
 import queue
 import secrets
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from concurrent.futures import CancelledError, Future
 from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
 from typing import Any, Literal, NoReturn
 from urllib.parse import quote
 
+from ._ambient import ambient_variable
 from ._errors import Error, Refused, describe, fail, misuse
 from ._http import REJECTIONS, Reply
 from ._names import format_labels, to_json
@@ -28,6 +30,7 @@ _STEP_WAIT_MS = 1000
 _MAX_POLL = 2  # the seconds for which the leader holds one request of wait()
 _MAX_REQUEST_BYTES = 512 << 10
 _UNSET: Any = object()
+_IS_REPLAYED = ambient_variable("vow.is_replayed", False)  # true in a saga's function, except in record()
 
 
 @dataclass(frozen=True)
@@ -131,6 +134,22 @@ def wait(coordinator: Coordinator, saga: str, timeout: float) -> SagaStatus:
             time.sleep(0.05)
 
 
+def reject_in_saga(what: str) -> None:
+    """Raises Misuse in the function of a saga."""
+    if _IS_REPLAYED.get():
+        message = f"cannot begin {what} in the function of a saga, because each replay would repeat it"
+        raise misuse(message, "move the work to a step; to read a value, use saga.record()")
+
+
+@contextlib.contextmanager
+def _replayed(is_replayed: bool) -> Iterator[None]:
+    token = _IS_REPLAYED.set(is_replayed)
+    try:
+        yield
+    finally:
+        _IS_REPLAYED.reset(token)
+
+
 class _RunEnded(BaseException):
     """Unwinds the function of a saga. The coordinator runs the function again when the saga can continue."""
 
@@ -154,6 +173,7 @@ class Saga:
         self._send = send
         self._loop = loop
         self._position = 0
+        self._received: set[str] = set()  # the signals that a wait without a default has returned
         self._ended = False
 
     def step(
@@ -177,7 +197,8 @@ class Saga:
         value = None
         if self._position >= self._recorded and not self._ended:
             try:
-                value = awaited(self._loop, compute())
+                with _replayed(False):
+                    value = awaited(self._loop, compute())
                 to_json(value)  # fails unless the value can be stored
             except Exception as error:
                 log.exception("saga %s cannot compute '%s'", self.id, name)
@@ -198,12 +219,20 @@ class Saga:
 
     def wait_for(self, signal: str, timeout: float | timedelta | None = None, default: object = _UNSET) -> Any:
         """Returns the body of a signal. After the timeout, returns `default`, or aborts the saga if there is none."""
+        if signal in self._received:
+            message = f"the saga has already received the signal '{signal}', and only the first signal of a name counts"
+            raise misuse(message, "give each signal a name of its own")
+
         wait: dict[str, Any] = {"signal": signal}
         if timeout is not None:
             wait["timeout"] = f"{_milliseconds(timeout)}ms"
         if default is not _UNSET:
             wait["default"] = default
-        return self._take({"name": signal, "wait_for": wait})
+
+        body = self._take({"name": signal, "wait_for": wait})
+        if default is _UNSET:
+            self._received.add(signal)
+        return body
 
     def _take(self, step: dict[str, Any]) -> Any:
         """Submits the step at the current position. Returns its output, or ends the run if it has not completed."""
@@ -296,7 +325,8 @@ def run_saga(
 
     saga = Saga(run["saga"], run["steps"], send, loop)
     try:
-        result = _call(function, saga, run.get("input"), loop)
+        with _replayed(True):
+            result = _call(function, saga, run.get("input"), loop)
         saga._end({"result": result})
     except _RunEnded:
         pass

@@ -13,6 +13,7 @@ from .._callbacks import Callback
 from .._errors import Error, fail, misuse, verdict_error
 from .._names import find_context, format_labels
 from .._runtime.runtime import Runtime
+from .._sagas import reject_in_saga
 from .._threads import backoff, log, outlast_cancellation
 from .._tracing import Span
 from .attempt import CURRENT, Attempt
@@ -143,6 +144,7 @@ def _enclosing(runtime: Runtime) -> Attempt | None:
     """Returns the running transaction that a new block joins."""
     reject_in_local("a transaction")
     reject_in_snapshot("a transaction")
+    reject_in_saga("a transaction")
     outer = CURRENT.get()
     if outer is None or outer.runtime is not runtime or outer.outcome == "committed":
         return None
