@@ -28,7 +28,7 @@ from ._messages import Headers, Key, Payload
 from ._resource.connector import Connector
 from ._resource.pools import PoolTimeout
 from ._resource.resource import Resource
-from ._resource.savepoint import is_write
+from ._resource.savepoint import changes_data, is_write
 from ._resource.work import LOCAL, Work
 from ._snapshot.reader import Names, Reader, Reading, Retry
 from ._snapshot.scope import SNAPSHOT, Snapshot
@@ -207,6 +207,7 @@ class Session:
 
     def __init__(self, resource: Resource[Any], work: Work[Any], autocommit: bool) -> None:
         self.autocommit = autocommit  # each statement is followed by commit()
+        self.is_read_only = False
         self.dbapi_connection = work.link.cursor_source
         self._resource = resource
         self._work = work
@@ -306,6 +307,8 @@ class Session:
         work.inspect_sql(statement)
 
         try:
+            if self.is_read_only and changes_data(statement):
+                raise misuse(f"cannot write to {self._resource.name} in a read-only session", "use another session")
             preceding = self._savepoint.admit(self, is_write(statement), self.autocommit)
         except Error as error:
             work.fail(error)

@@ -379,6 +379,14 @@ def _branch_isolation(dialect: Dialect) -> str | None:
     return level or dialect.default_isolation_level
 
 
+def _set_read_only(set_real: Callable[[Any, bool], None], dbapi_connection: Any, value: bool) -> None:
+    """Applies the option postgresql_readonly. The server cannot enforce it for one session of a transaction."""
+    if isinstance(dbapi_connection, Session):
+        dbapi_connection.is_read_only = value
+    else:
+        set_real(dbapi_connection, value)
+
+
 def _intercept_once(engine: Engine) -> None:
     if engine.dialect not in _intercepted:
         _intercepted.add(engine.dialect)
@@ -397,6 +405,9 @@ class _Interceptor:
         engine.dialect.set_isolation_level = self._set_isolation  # type: ignore[method-assign]
         self._reset_real_isolation = engine.dialect.reset_isolation_level
         engine.dialect.reset_isolation_level = self._reset_isolation  # type: ignore[method-assign]
+
+        if set_real := getattr(engine.dialect, "set_readonly", None):
+            engine.dialect.set_readonly = functools.partial(_set_read_only, set_real)  # type: ignore[attr-defined]
 
     @property
     def _joined(self) -> EnlistedDatabase | None:

@@ -337,6 +337,10 @@ class Link(ABC, Generic[C]):
         """Returns the function with which the SQL takes a lock that belongs to the connection, if it does."""
         return None
 
+    def commits_implicitly(self, sql: str) -> bool:
+        """Returns true for a statement before which the server commits a local transaction."""
+        return False
+
     def waits_for_own_branch(self, control: Link[C], preparation: Preparation) -> bool:
         """Returns true if this connection waits for a lock of another prepared branch of the same transaction."""
         return False

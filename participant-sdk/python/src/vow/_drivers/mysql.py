@@ -39,6 +39,10 @@ _LOCKING_READ = re.compile(
 )
 _OWN_LOCK_TIMEOUT = re.compile(r"\b(nowait|wait\s+\d+)\b", re.I)
 _SESSION_LOCK = re.compile(r"\b(get_lock)\s*\(", re.I)
+_IMPLICIT_COMMIT = re.compile(
+    r"(?:\s|(?:--|#)[^\n]*\n|/\*.*?\*/)*(?:alter|analyze|create|drop|grant|lock|optimize|rename|revoke|truncate)\b",
+    re.I | re.S,
+)
 _QUOTED = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|`[^`]*`|(?:--\s|#)[^\n]*|/\*(?!M?!).*?\*/""", re.S)
 _ASCII = "CHARACTER SET ascii COLLATE ascii_bin NOT NULL"
 _TABLES = {
@@ -222,6 +226,9 @@ class MySQLLink(Link[C]):
     def find_session_lock(self, sql: str) -> str | None:
         call = search_unquoted(_SESSION_LOCK, _QUOTED, sql)
         return call[1] if call else None
+
+    def commits_implicitly(self, sql: str) -> bool:
+        return bool(_IMPLICIT_COMMIT.match(sql))
 
     def is_application_error(self, error: BaseException) -> bool:
         return _number(error) in _APPLICATION_ERRORS

@@ -22,17 +22,33 @@ _CONTROL = re.compile(
 # After a semicolon, BEGIN and END may belong to the body of a routine.
 _LATER_CONTROL = re.compile(r";\s*(?:commit|abort|rollback(?!\s+(?:\w+\s+)?to\b))\b", re.I)
 _QUOTED = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|(\$\w*\$).*?\1|--[^\n]*|/\*.*?\*/""", re.S)
+_KEEPS_DATA = re.compile(
+    _PREFIX + r"(?:select|values|table|explain|set|reset|lock|savepoint|release|rollback|declare|fetch|close)\b",
+    re.I | re.S,
+)
 _ISOLATION = re.compile(_PREFIX + r"set\s+transaction\s+isolation\b", re.I | re.S)
 
 
+def controls_transaction(sql: str) -> bool:
+    """Returns true if a statement of the SQL would begin or end the transaction."""
+    if _CONTROL.match(sql):
+        return True
+
+    # Look for the words first, because removing the literals of a large statement is slow.
+    has_words = ";" in sql and any(word in sql.lower() for word in ("commit", "abort", "rollback"))
+    return has_words and bool(_LATER_CONTROL.search(_QUOTED.sub(" ", sql)))
+
+
+def changes_data(statement: object) -> bool:
+    """Returns true for a write that does more than take a lock, change a setting or manage a savepoint."""
+    return is_write(statement) and not (isinstance(statement, str) and _KEEPS_DATA.match(statement))
+
+
 def is_write(statement: object) -> bool:
-    """Returns true unless the statement is known to be a read. Raises Misuse if it would end the transaction."""
+    """Returns true unless the statement is known to be a read. Raises Misuse if it would set the isolation level."""
     if not isinstance(statement, str):
         return True
 
-    if _CONTROL.match(statement) or (";" in statement and _LATER_CONTROL.search(_QUOTED.sub(" ", statement))):
-        message = f"cannot run {statement[:40]!r} in a transaction of Vow"
-        raise misuse(message, "begin, commit and roll back through the library's methods, not with SQL")
     if _ISOLATION.match(statement):
         raise misuse(
             "cannot change the isolation level in a transaction", "set it in the database's connection options"

@@ -7,17 +7,17 @@ import math
 import time
 from collections.abc import Callable, Sequence
 from contextvars import ContextVar
-from typing import Any, Protocol, TypeVar, cast
+from typing import Any, NoReturn, Protocol, TypeVar, cast
 
 from .._ambient import ambient_variable
 from .._callbacks import Callback
 from .._drivers.link import REQUEST_TIMEOUT, C, Guard, Handle, Link
-from .._errors import Error, Failures, fail, transaction_finished
+from .._errors import Error, Failures, fail, misuse, transaction_finished
 from .._names import Preparation
 from .._threads import backoff, log
 from .markers import Markers
 from .pools import BorrowedPool, Pool
-from .savepoint import Savepoint
+from .savepoint import Savepoint, controls_transaction
 
 T = TypeVar("T")
 _DEADLINE_GRACE = 0.5  # lets a prepare that began just before the deadline finish
@@ -118,6 +118,11 @@ class Work(Guard[C]):
         if self.enclosing and isinstance(error, Error):
             self.enclosing.fail(error)
 
+    def reject(self, error: Error) -> NoReturn:
+        """Raises the error, and prevents the commit even if the application catches it."""
+        self.fail(error)
+        raise error
+
     def guarded(self, statement: Callable[..., T], *arguments: object, **options: object) -> T:
         """Executes a statement of the application, unless its handle is revoked."""
         with self._mutex:
@@ -146,9 +151,11 @@ class Work(Guard[C]):
             self._sql = _text_of(sql, self.link.connection)
 
             if function := self.link.find_session_lock(self._sql):
-                error = fail("session_lock", function, self.connector.name)
-                self.fail(error)
-                raise error
+                self.reject(fail("session_lock", function, self.connector.name))
+            if controls_transaction(self._sql):
+                message = f"cannot run {self._sql[:40]!r} in a transaction of Vow"
+                remedy = "remove BEGIN, COMMIT and ROLLBACK from the SQL; end a library's session with its methods"
+                self.reject(misuse(message, remedy))
 
     def _watch_statement(self) -> None:
         """Runs before each statement of the application."""
@@ -249,9 +256,27 @@ class LocalWork(Work[C]):
     def __init__(self, pool: Pool[C] | BorrowedPool[C], branch: str, enclosing: Enclosing | None) -> None:
         super().__init__(pool, branch, enclosing)
         self.is_try = enclosing is not None
+        self._may_have_committed = False
 
     def _begin(self, link: Link[C]) -> None:
         link.begin_local(self.branch)
+
+    def inspect_sql(self, sql: object) -> None:
+        super().inspect_sql(sql)
+        self._may_have_committed |= self.link.commits_implicitly(self._sql)
+
+    def roll_back(self, preparation: Preparation | None, cause: BaseException) -> None:
+        """Also raises VOW-5217 if a statement has committed a part of the work, which `cause` would hide."""
+        try:
+            if self._may_have_committed and not (self.is_revoked or self._is_interrupted or self.pool.pools.inherited):
+                self.revoke()
+                self.link.set_timeout(REQUEST_TIMEOUT)
+                self.link.check_local(self.branch)
+        except Error as error:
+            if error.code == "VOW-5217":
+                raise error from cause
+        finally:
+            super().roll_back(preparation, cause)
 
     def query(self, sql: str, *parameters: object) -> Sequence[Sequence[Any]]:
         return self._translated(self.link.query, sql, parameters)
