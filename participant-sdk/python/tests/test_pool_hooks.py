@@ -5,10 +5,12 @@
 
 import contextlib
 import contextvars
+import threading
+import uuid
 
 import pytest
 from conftest import ACCOUNTS
-from sqlalchemy import event, text
+from sqlalchemy import event, exc, text
 from test_snapshots import TOTAL, run_in
 from test_sqlalchemy import drivers, loop, shop  # noqa: F401
 
@@ -136,3 +138,68 @@ def test_listeners_that_ping_and_count_are_unaffected(shop):
 
     shop.run(lambda: credit(shop, "east", "west"))
     assert (shop.balances(), in_use) == ([120, 100], [])
+
+
+@drivers("postgresql+asyncpg", "mysql+pymysql")
+def test_listeners_may_hold_a_lock_and_keep_state_in_the_record(shop):
+    shop.enlist()
+    lock, events = threading.Lock(), []
+
+    @event.listens_for(shop.engine, "checkout")
+    def acquire(_, record, __):
+        events.append("out" if lock.acquire(timeout=1) else "blocked")
+        record.info["use"] = len(events)
+
+    @event.listens_for(shop.engine, "checkin")
+    def release(_, record):
+        events.append("in" if record.info.pop("use") == len(events) else "unpaired")
+        lock.release()
+
+    shop.run(lambda: credit(shop, "east", "west"))
+    assert (shop.balances(), events) == ([120, 100], ["out", "in"] * 3)
+
+
+@drivers("postgresql+psycopg")
+def test_token_may_expire_during_a_transaction(shop, tenants):
+    tokens = ["first"]
+    event.listen(shop.engine, "do_connect", lambda _, record, *__: record.info.update(token=tokens[-1]))
+
+    @event.listens_for(shop.engine, "checkout")
+    def check_token(_, record, __):
+        if record.info["token"] != tokens[-1]:
+            raise exc.DisconnectionError("the token has expired")
+
+    def credit_around_expiry(schema):
+        credit(shop, "east")
+        tokens.append(uuid.uuid4())
+        credit(shop, schema)
+
+    event.listen(shop.engine, "checkout", always)
+    shop.run(lambda: credit_around_expiry("east"))
+    with pytest.raises(vow.Misuse, match="VOW-5068"):
+        shop.run(lambda: credit_around_expiry("west"))
+    assert first_balances(shop) == [100, 120, 100]
+
+
+@drivers("postgresql+psycopg", "postgresql+asyncpg")
+def test_only_session_may_have_a_new_setting_in_each_checkout(shop):
+    shop.enlist()
+
+    @event.listens_for(shop.engine, "checkout")
+    def label(connection, *_):
+        connection.cursor().execute(f"set application_name = '{uuid.uuid4()}'")
+
+    shop.run(lambda: shop.add(1, 10))
+    assert shop.balances() == [110, 100]
+
+
+@drivers("postgresql+psycopg")
+def test_rejection_leaves_no_wrong_tenant_in_the_cache_of_a_listener(shop, tenants):
+    event.listen(shop.engine, "checkout", if_changed)
+    with pytest.raises(vow.Misuse, match="VOW-5068"), shop.client.transaction():
+        credit(shop, "east", "west")
+        with tenant("west"), pytest.raises(vow.Misuse):
+            shop.engine.connect()
+
+    credit(shop, "west")
+    assert first_balances(shop) == [100, 100, 110]

@@ -10,12 +10,14 @@ import contextlib
 import functools
 import weakref
 from collections.abc import Awaitable, Callable, Collection, Coroutine
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
 from sqlalchemy import Connection, Dialect, Engine, event, exc, inspect, orm, util
 from sqlalchemy.pool import NullPool, Pool, PoolProxiedConnection, SingletonThreadPool, StaticPool
+from sqlalchemy.pool.base import _ConnectionRecord
 
-from ._checkout import Setup, setup_of
+from ._checkout import Checkout
 from ._client import Client
 from ._errors import fail, misuse
 from ._messages import Headers, Key, Payload
@@ -61,8 +63,11 @@ _intercepted: weakref.WeakSet[Dialect] = weakref.WeakSet()
 # The sessions of Vow on which each outermost transaction of the ORM has called publish() or once().
 _publishers: weakref.WeakKeyDictionary[orm.SessionTransaction, set[Session]] = weakref.WeakKeyDictionary()
 
-# The `info` of each borrowed connection, and the statements of its `checkout` listeners, by the connection's id().
-_checkouts: dict[int, tuple[dict[str, Any], Setup]] = {}
+# The checkout of each borrowed connection, by the connection's id().
+_checkouts: dict[int, Checkout] = {}
+
+# Identifies the session that is being opened, and that may have to borrow the connection.
+_JOINING: ContextVar[object] = ContextVar("vow.joining", default=None)
 
 
 def enlist(
@@ -426,7 +431,7 @@ class _Interceptor:
 
         def connect_or_join() -> PoolProxiedConnection:
             if self._joined or self._reading:
-                return self._join(pool)
+                return self._join()
 
             # Refer to the connection weakly, so that an abandoned one still returns to the pool immediately.
             connection: Any = connect()
@@ -449,27 +454,35 @@ class _Interceptor:
             return database.session(autocommit=_configured_isolation(self._dialect) == "AUTOCOMMIT")
         return SnapshotSession(cast(Reading[Any], self._reading))
 
-    def _join(self, pool: Pool) -> PoolProxiedConnection:
-        connection = self._sessions.connect()
+    def _join(self) -> PoolProxiedConnection:
+        caller = object()
+        token = _JOINING.set(caller)
+        try:
+            connection = self._sessions.connect()
+        finally:
+            _JOINING.reset(token)
+
         session: Any = connection.dbapi_connection
         session.rollback = session.close  # SQLAlchemy also rolls back when it closes; see _withdraw_messages()
         session.cursor = functools.partial(self._client_side_cursor, session)
 
         try:
-            self._check_setup(pool, session)
+            self._check_setup(session, caller)
         except BaseException:
             connection.close()
             raise
         return connection
 
-    def _check_setup(self, pool: Pool, session: Session | SnapshotSession) -> None:
+    def _check_setup(self, session: Session | SnapshotSession, caller: object) -> None:
         """Rejects a session for which the pool's listeners would configure the shared connection differently."""
         checkout = _checkouts.get(id(session.dbapi_connection))
         if checkout is None:  # the transaction has ended, so the session's statements fail
             return
+        if checkout.borrower is caller or not checkout.has_listeners:
+            return
 
-        info, setup = checkout
-        if setup_of(pool, info) == setup:
+        session.run_if_live(checkout.compare)
+        if not checkout.has_diverged:
             return
 
         if database := self._joined:
@@ -518,7 +531,8 @@ class _Adapter(Adapter):
 
     def connect(self) -> Any:
         # Bypass the pool and its events, but not the engine's arguments, creator and do_connect event.
-        connection = self._engine.pool._invoke_creator(None)  # type: ignore[arg-type]
+        pool = self._engine.pool
+        connection = pool._invoke_creator(_ConnectionRecord(pool, connect=False))
         return self._engine.dialect.get_driver_connection(connection)
 
     def borrow(self) -> Any:
@@ -540,13 +554,12 @@ class _Adapter(Adapter):
         else:
             loan.isolation = _branch_isolation(self._engine.dialect)
 
-        info = dict(pooled.info)
-        _checkouts[id(connection)] = (info, setup_of(self._engine.pool, info))
+        _checkouts[id(connection)] = Checkout(self._engine.pool, pooled._connection_record, _JOINING.get())
         return loan
 
     def _give_back(self, pooled: PoolProxiedConnection, is_reusable: bool) -> None:
-        _checkouts.pop(id(pooled.dbapi_connection), None)
-        if is_reusable:
+        checkout = _checkouts.pop(id(pooled.dbapi_connection), None)
+        if is_reusable and not (checkout and checkout.has_diverged):
             pooled.close()
         else:
             pooled.invalidate()
