@@ -36,7 +36,6 @@ var ginEndings = map[string]struct {
 	"changed-status": {func(c *gin.Context) { c.Status(500); c.String(200, "ok") }, true, "200 ok"},
 	"only-status":    {func(c *gin.Context) { c.Status(402) }, false, "402"},
 	"abort":          {func(c *gin.Context) { c.AbortWithStatusJSON(409, "taken") }, false, `409 "taken"`},
-	"only-abort":     {func(c *gin.Context) { c.Abort() }, false, "500"},
 	"late-status":    {func(c *gin.Context) { c.String(200, "ok"); c.AbortWithStatus(404) }, false, "500"},
 	"error":          {func(c *gin.Context) { c.Error(errors.New("declined")) }, false, "402 declined"},
 	"render-failure": {func(c *gin.Context) { c.JSON(200, func() {}) }, false, "402 json: unsupported"},

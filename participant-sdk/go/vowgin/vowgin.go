@@ -18,7 +18,7 @@ import (
 )
 
 // Middleware is [vow.Client.Middleware] for a router, a group or a route. An error that a handler attaches with
-// c.Error also rolls back its work, and so does c.Abort without a response.
+// c.Error also rolls back its work.
 //
 // Add it before any middleware that writes to a database, or that turns errors into responses. It panics if
 // options.MaxAttempts allows retries, because Gin cannot run a chain of handlers twice; use [Handler] for those.
@@ -70,15 +70,13 @@ func run(c *gin.Context, w http.ResponseWriter, r *http.Request, handler gin.Han
 		setRequest(c, c.Request.WithContext(outerContext))
 	}()
 
-	earlierErrors, wasAborted := len(c.Errors), c.IsAborted()
+	earlierErrors := len(c.Errors)
 	writer := &writer{ResponseWriter: outerWriter, held: w, status: outerWriter.Status(), size: unwritten}
 	c.Writer = writer
 	handler(c)
 
-	// A handler may leave the response for its error to other middleware, or abort without choosing a status.
-	hasError := len(c.Errors) > earlierErrors && writer.status < http.StatusBadRequest
-	hasOnlyAborted := c.IsAborted() && !wasAborted && !writer.Written() && writer.status == http.StatusOK
-	if hasError || hasOnlyAborted {
+	// A handler may leave the response for its error to other middleware.
+	if len(c.Errors) > earlierErrors && writer.status < http.StatusBadRequest {
 		writer.WriteHeader(http.StatusInternalServerError)
 	}
 	writer.WriteHeaderNow()
