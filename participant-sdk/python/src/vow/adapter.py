@@ -239,12 +239,15 @@ class Session:
         # A commit after the end must not appear to succeed, because the writes were rejected or rolled back.
         if not self._is_live and self._savepoint.is_owned_by(self):
             raise transaction_finished("a database session")
+        self._work.settings.end(self)
         self._savepoint.commit(self)
 
     def rollback(self) -> None:
+        self._work.settings.end(self)
         self._savepoint.roll_back(self)
 
     def close(self) -> None:
+        self._work.settings.end(self)
         self._savepoint.close(self)
 
     terminate = close
@@ -292,15 +295,15 @@ class Session:
         """Calls the function once the transaction has really committed. It is lost in a crash."""
         self._work.after_commit(callback)
 
-    def run(self, statement: object, execute: Callable[[], T]) -> T:
+    def run(self, statement: object, execute: Callable[[], T], parameters: object = None) -> T:
         """Calls a function that executes the statement. Anything but a string with a read counts as a write."""
-        return self._work.guarded(lambda: self._run(statement, execute))
+        return self._work.guarded(lambda: self._run(statement, execute, parameters))
 
     def run_if_live(self, function: Callable[[], object]) -> None:
         """Calls a function that releases an object of the connection, unless that has returned to its pool."""
         self._work.run_if_usable(function)
 
-    def _run(self, statement: object, execute: Callable[[], T]) -> T:
+    def _run(self, statement: object, execute: Callable[[], T], parameters: object) -> T:
         self._check_live()
         work = self._work
         self._check_caller()
@@ -309,14 +312,14 @@ class Session:
         try:
             if self.is_read_only and changes_data(statement):
                 raise misuse(f"cannot write to {self._resource.name} in a read-only session", "use another session")
-            preceding = self._savepoint.admit(self, is_write(statement), self.autocommit)
+            preceding = self._savepoint.admit(self, is_write(statement), self.autocommit, work.settings.take_restores())
         except Error as error:
             work.fail(error)
             raise
         work.send_savepoints(preceding)
 
         try:
-            return execute()
+            return execute() if self.autocommit else work.keep_settings(self, parameters, execute)
         except Exception as error:
             self._savepoint.record_failure(self)
             if self.autocommit:  # the application has no reason to expect a failed transaction
@@ -395,7 +398,7 @@ class SnapshotSession:
 
     set_deferrable = set_read_only
 
-    def run(self, statement: object, execute: Callable[[], T]) -> T:
+    def run(self, statement: object, execute: Callable[[], T], parameters: object = None) -> T:
         return self._reading.guarded(lambda _: execute(), statement)
 
     def run_if_live(self, function: Callable[[], object]) -> None:
@@ -442,7 +445,8 @@ class Cursor:
         self.session.run_if_live(self._cursor.close)
 
     def _call(self, statement: object, method: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
-        result = self.session.run(statement, lambda: method(*arguments, **options))
+        parameters = arguments[1] if len(arguments) > 1 else options.get("params", options.get("vars"))
+        result = self.session.run(statement, lambda: method(*arguments, **options), parameters)
         return self if result is self._cursor else result
 
 

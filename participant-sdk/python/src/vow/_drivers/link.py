@@ -155,6 +155,7 @@ class Link(ABC, Generic[C]):
     )
     DELETE_BATCH: ClassVar[str] = "delete from {rows}"
     IS_SERVER: ClassVar[bool] = True
+    HAS_LOCAL_SETTINGS: ClassVar[bool] = False
     run: Runner  # of an asynchronous driver: runs a coroutine on the connection's event loop
     loop: AbstractEventLoop | None = None  # that loop, if it is the application's
     cursor_source: Any  # of a borrowed connection: the object from which its library creates cursors
@@ -336,6 +337,10 @@ class Link(ABC, Generic[C]):
     def find_session_lock(self, sql: str) -> str | None:
         """Returns the function with which the SQL takes a lock that belongs to the connection, if it does."""
         return None
+
+    def read_settings(self, names: Sequence[str]) -> dict[str, str]:
+        """Returns the value of each setting as a literal. Requires HAS_LOCAL_SETTINGS."""
+        raise NotImplementedError
 
     def commits_implicitly(self, sql: str) -> bool:
         """Returns true for a statement before which the server commits a local transaction."""

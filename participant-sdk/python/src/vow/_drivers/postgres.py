@@ -163,6 +163,7 @@ class PostgresLink(Link[C]):
     )
     CAN_READ_MARKERS = "select 1 where has_table_privilege(to_regclass('vow_xa'), 'select')"
     DELETE_BATCH = "delete from {table} where ctid = any (array(select ctid from {rows}))"
+    HAS_LOCAL_SETTINGS = True
     _notice_sources: set[str | None]  # filled by the listener that the driver's adopt() adds
 
     @classmethod
@@ -255,6 +256,10 @@ class PostgresLink(Link[C]):
     def find_session_lock(self, sql: str) -> str | None:
         call = search_unquoted(_SESSION_LOCK, _QUOTED, sql)
         return call[1] if call else None
+
+    def read_settings(self, names: Sequence[str]) -> dict[str, str]:
+        columns = ", ".join(f"pg_catalog.quote_nullable(pg_catalog.current_setting('{name}', true))" for name in names)
+        return dict(zip(names, self.query(f"select {columns}")[0], strict=True))
 
     def _is_retryable(self, error: Exception) -> bool:
         # The classes: insufficient resources, operator intervention, and system error.

@@ -75,16 +75,17 @@ class Savepoint:
         self._users: set[object] = set()  # the sessions that have run a statement since it was set
         self._publishers: set[object] = set()  # the sessions that have written nothing but messages, even if closed
 
-    def admit(self, session: object, writes: bool, autocommit: bool) -> list[str]:
-        """Returns the statements that must precede one of the session."""
+    def admit(self, session: object, writes: bool, autocommit: bool, restores: list[str]) -> list[str]:
+        """Returns the statements that must precede one of the session. They include the restores of settings."""
         with self._mutex:
             if writes and self._owner not in (None, session):
                 raise fail("second_session", self._resource)
-            statements = self._take_return()
+            statements = self._take_return() + restores
 
+            # A later return to the savepoint must revert neither of these.
+            if (autocommit or restores) and self._owner is None:
+                self._keep()
             if autocommit:
-                if self._owner is None:
-                    self._keep()
                 return statements
 
             if not self._is_current:

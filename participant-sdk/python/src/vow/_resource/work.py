@@ -18,6 +18,7 @@ from .._threads import backoff, log
 from .markers import Markers
 from .pools import BorrowedPool, Pool
 from .savepoint import Savepoint, controls_transaction
+from .settings import LocalSettings, local_settings
 
 T = TypeVar("T")
 _DEADLINE_GRACE = 0.5  # lets a prepare that began just before the deadline finish
@@ -65,6 +66,7 @@ class Work(Guard[C]):
         self.fences: set[tuple[str, int]] = set()  # the names and tokens; only of a local transaction
         self.callbacks: list[Callback] = []  # only without an enclosing transaction
         self.savepoint = self._new_savepoint()
+        self.settings = LocalSettings()
         self.deadline = math.inf
         self.message_xid: str | None = None  # the transaction whose other branches precede the delivery of a message
         self.has_written = False  # by a statement of the SDK
@@ -156,6 +158,17 @@ class Work(Guard[C]):
                 message = f"cannot run {self._sql[:40]!r} in a transaction of Vow"
                 remedy = "remove BEGIN, COMMIT and ROLLBACK from the SQL; end a library's session with its methods"
                 self.reject(misuse(message, remedy))
+
+    def keep_settings(self, session: object, parameters: object, execute: Callable[[], T]) -> T:
+        """Executes the inspected statement, and records the previous values of the settings that it changes locally."""
+        names = local_settings(self._sql, parameters) if self.link.HAS_LOCAL_SETTINGS else []
+        if not names:
+            return execute()
+
+        previous = self.link.read_settings(names)
+        result = execute()
+        self.settings.record(session, previous)  # only now, because a name may be invalid
+        return result
 
     def _watch_statement(self) -> None:
         """Runs before each statement of the application."""
@@ -372,7 +385,7 @@ class BranchWork(Work[C]):
 
     def _set_call_savepoint(self) -> None:
         if self._needs_call_savepoint:
-            self.send_savepoints(["savepoint vow_call"])
+            self.send_savepoints([*self.settings.take_restores(), "savepoint vow_call"])
             self._needs_call_savepoint = False
             self._has_call_savepoint = True
 
