@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
 from ._catalog import ERRORS, REASONS
@@ -82,9 +82,25 @@ class Failures:
     def __init__(self) -> None:
         self.first: BaseException | None = None
         self.obstacles: list[Error] = []  # only a commit raises these, so they never replace another error
+        self.effects = 0  # the number of sagas and callbacks that wait for the commit
 
     def add(self, error: BaseException) -> None:
         self.first = self.first or error
+
+    def watch_rollback(self) -> Callable[[], None]:
+        """Returns the function to call if the session or savepoint that begins now is rolled back.
+
+        It prevents the commit after a new saga or callback. Dropping that would be wrong if it is another task's.
+        """
+        effects = self.effects
+
+        def on_rollback() -> None:
+            if self.effects > effects:
+                message = "a database session or savepoint has rolled back around start_saga() or after_commit()"
+                remedy = "call them after the session or savepoint has committed, or let its error end the transaction"
+                self.obstacles.append(misuse(message, remedy))
+
+        return on_rollback
 
     def check(self) -> None:
         if self.first:

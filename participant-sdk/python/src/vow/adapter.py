@@ -56,6 +56,7 @@ __all__ = [
     "in_transaction",
     "reject",
     "reject_unenlisted",
+    "watch_rollback",
     "watcher",
 ]
 
@@ -116,6 +117,15 @@ def watcher(kind: type[W]) -> W | None:
     if attempt is None or attempt.outcome is not None or LOCAL.get():
         return None
     return attempt.hooks.watcher(kind)
+
+
+def watch_rollback() -> Callable[[], None] | None:
+    """Returns the function to call if the library rolls back the changes that begin now, or None outside a transaction.
+
+    It prevents the commit if a saga or a callback was registered in between. A Session does that for its statements.
+    """
+    transaction = CURRENT.get() or next(reversed(LOCAL.get()), None)
+    return transaction.failures.watch_rollback() if transaction else None
 
 
 def reject(error: Error) -> NoReturn:
@@ -212,6 +222,7 @@ class Session:
         self._resource = resource
         self._work = work
         self._savepoint = work.savepoint
+        self._on_rollback: Callable[[], None] | None = None  # set while the session has uncommitted changes
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.dbapi_connection, name)
@@ -239,18 +250,24 @@ class Session:
         # A commit after the end must not appear to succeed, because the writes were rejected or rolled back.
         if not self._is_live and self._savepoint.is_owned_by(self):
             raise transaction_finished("a database session")
-        self._work.settings.end(self)
+        self._end(is_kept=True)
         self._savepoint.commit(self)
 
     def rollback(self) -> None:
-        self._work.settings.end(self)
+        self._end(is_kept=False)
         self._savepoint.roll_back(self)
 
     def close(self) -> None:
-        self._work.settings.end(self)
+        self._end(is_kept=False)
         self._savepoint.close(self)
 
     terminate = close
+
+    def _end(self, is_kept: bool) -> None:
+        on_rollback, self._on_rollback = self._on_rollback, None
+        if on_rollback and not is_kept:
+            on_rollback()
+        self._work.settings.end(self)
 
     def publish(
         self, topic: str, key: Key, payload: Payload, headers: Headers = None, *, lock_key: bool = False
@@ -319,12 +336,16 @@ class Session:
         work.send_savepoints(preceding)
 
         try:
-            return execute() if self.autocommit else work.keep_settings(self, parameters, execute)
+            result = execute() if self.autocommit else work.keep_settings(self, parameters, execute)
         except Exception as error:
             self._savepoint.record_failure(self)
             if self.autocommit:  # the application has no reason to expect a failed transaction
                 work.explain_aborted(error)
             raise
+
+        if not self._on_rollback and not self.autocommit and changes_data(statement):
+            self._on_rollback = work.watch_rollback()
+        return result
 
     def _check_live(self) -> None:
         if not self._is_live:

@@ -39,6 +39,7 @@ from .adapter import (
     in_transaction,
     reject,
     reject_unenlisted,
+    watch_rollback,
     watcher,
 )
 
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
 __all__ = ["EnlistedEngine", "Reader", "enlist", "exempt"]
 
 T = TypeVar("T")
+_Origin = orm.SessionTransactionOrigin
 _ROLLED_BACK = "vow_rolled_back"  # marks an object whose insert was rolled back after the commit of its session
 
 # The database of each enlisted engine, or None for an exempt one. The key is the dialect, because the copies that
@@ -62,6 +64,9 @@ _intercepted: weakref.WeakSet[Dialect] = weakref.WeakSet()
 
 # The sessions of Vow on which each outermost transaction of the ORM has called publish() or once().
 _publishers: weakref.WeakKeyDictionary[orm.SessionTransaction, set[Session]] = weakref.WeakKeyDictionary()
+
+# The result of watch_rollback() for each transaction of the ORM that is explicit or has a new object.
+_on_rollback: weakref.WeakKeyDictionary[orm.SessionTransaction, Callable[[], None]] = weakref.WeakKeyDictionary()
 
 # The checkout of each borrowed connection, by the connection's id().
 _checkouts: dict[int, Checkout] = {}
@@ -252,6 +257,32 @@ def _withdraw_messages(session: orm.Session, transaction: orm.SessionTransaction
     """Tells a rollback from a close, which a connection cannot. Only the first may drop a message silently."""
     for publisher in _publishers.pop(transaction, ()):
         Session.rollback(publisher)
+
+
+# The ORM delays its statements, even SAVEPOINT, so a saga or callback can precede all that the connection sees.
+def _watch_rollback(transaction: orm.SessionTransaction | None) -> None:
+    if transaction and transaction not in _on_rollback and (on_rollback := watch_rollback()):
+        _on_rollback[transaction] = on_rollback
+
+
+@event.listens_for(orm.Session, "after_transaction_create")
+def _watch_explicit_begin(_: orm.Session, transaction: orm.SessionTransaction) -> None:
+    if transaction.origin in (_Origin.BEGIN, _Origin.BEGIN_NESTED):
+        _watch_rollback(transaction)
+
+
+@event.listens_for(orm.Session, "transient_to_pending")
+def _watch_new_object(session: orm.Session, _: object) -> None:
+    _watch_rollback(session.get_transaction())
+
+
+@event.listens_for(orm.Session, "after_soft_rollback")
+def _report_rollback(_: orm.Session, transaction: orm.SessionTransaction) -> None:
+    # A failed flush rolls back the transaction around its own.
+    while transaction.origin is _Origin.SUBTRANSACTION and transaction.parent:
+        transaction = transaction.parent
+    if on_rollback := _on_rollback.pop(transaction, None):
+        on_rollback()
 
 
 def _blocking(engine: Engine | AsyncEngine) -> Engine:

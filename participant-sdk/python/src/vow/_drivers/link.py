@@ -90,6 +90,10 @@ class Guard(Generic[C]):
     def inspect_sql(self, sql: object) -> None:
         """Precedes a statement of the application, and raises Misuse if its SQL is unsafe in this transaction."""
 
+    def watch_rollback(self) -> Callable[[], None]:
+        """Returns the function to call if the application's session or savepoint that begins now is rolled back."""
+        return lambda: None
+
     def fail(self, error: BaseException) -> None:
         """Fails the transaction, even if the application catches the error."""
         raise NotImplementedError

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 import psycopg
@@ -37,6 +38,17 @@ class _Handle(Handle, psycopg.Connection[Any]):
         cursor = super().cursor(*arguments, **options)
         cursor.__class__ = _inspecting(cursor.__class__)
         return cursor
+
+    @contextlib.contextmanager
+    def transaction(self, *arguments: Any, **options: Any) -> Iterator[psycopg.Transaction]:
+        """Reports the rollback of the block's savepoint, whose statements pass no cursor."""
+        on_rollback = self._guard.watch_rollback()
+        with super().transaction(*arguments, **options) as block:
+            try:
+                yield block
+            except BaseException:
+                on_rollback()
+                raise
 
     def wait(self, *arguments: Any, **options: Any) -> Any:
         return self._guard.guarded(super().wait, *arguments, **options)

@@ -26,6 +26,9 @@ _KEEPS_DATA = re.compile(
     _PREFIX + r"(?:select|values|table|explain|set|reset|lock|savepoint|release|rollback|declare|fetch|close)\b",
     re.I | re.S,
 )
+_OWN_SAVEPOINT = re.compile(
+    _PREFIX + r"""(?:savepoint|(rollback)\s+(?:\w+\s+)?to(?:\s+savepoint)?)\s+["`]?(\w+)""", re.I | re.S
+)
 _ISOLATION = re.compile(_PREFIX + r"set\s+transaction\s+isolation\b", re.I | re.S)
 
 
@@ -37,6 +40,12 @@ def controls_transaction(sql: str) -> bool:
     # Look for the words first, because removing the literals of a large statement is slow.
     has_words = ";" in sql and any(word in sql.lower() for word in ("commit", "abort", "rollback"))
     return has_words and bool(_LATER_CONTROL.search(_QUOTED.sub(" ", sql)))
+
+
+def find_own_savepoint(sql: str) -> tuple[str, bool] | None:
+    """Returns the name of the savepoint that the application's SQL sets or returns to, and true if it returns."""
+    match = _OWN_SAVEPOINT.match(sql)
+    return (match[2].lower(), bool(match[1])) if match else None
 
 
 def changes_data(statement: object) -> bool:

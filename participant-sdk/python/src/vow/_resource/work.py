@@ -17,7 +17,7 @@ from .._names import Preparation
 from .._threads import backoff, log
 from .markers import Markers
 from .pools import BorrowedPool, Pool
-from .savepoint import Savepoint, controls_transaction
+from .savepoint import Savepoint, controls_transaction, find_own_savepoint
 from .settings import LocalSettings, local_settings
 
 T = TypeVar("T")
@@ -28,6 +28,7 @@ class Enclosing(Protocol):
     """The transaction of an xa branch or a try, which learns of its failures and runs its callbacks."""
 
     name: str
+    failures: Failures
 
     def fail(self, error: BaseException) -> None: ...
 
@@ -77,6 +78,7 @@ class Work(Guard[C]):
         self._transient: Error | None = None
         self._retry_cause: Error | None = None  # a transient error that has prevented the commit
         self._sql = ""  # of the application's latest statement
+        self._on_rollback: dict[str, Callable[[], None]] = {}  # for each of the application's savepoints
 
     def _new_savepoint(self) -> Savepoint:
         return Savepoint(self.connector.name, self.connector.link_type.MOVE_SAVEPOINT)
@@ -113,6 +115,10 @@ class Work(Guard[C]):
             raise transaction_finished("after_commit()")
         else:
             self.callbacks.append(Callback(callback))
+            self.failures.effects += 1
+
+    def watch_rollback(self) -> Callable[[], None]:
+        return (self.enclosing or self).failures.watch_rollback()
 
     def fail(self, error: BaseException) -> None:
         """Prevents the commit."""
@@ -158,6 +164,13 @@ class Work(Guard[C]):
                 message = f"cannot run {self._sql[:40]!r} in a transaction of Vow"
                 remedy = "remove BEGIN, COMMIT and ROLLBACK from the SQL; end a library's session with its methods"
                 self.reject(misuse(message, remedy))
+
+            if savepoint := find_own_savepoint(self._sql):
+                name, is_rollback = savepoint
+                if not is_rollback:
+                    self._on_rollback[name] = self.watch_rollback()
+                elif name in self._on_rollback:
+                    self._on_rollback[name]()
 
     def keep_settings(self, session: object, parameters: object, execute: Callable[[], T]) -> T:
         """Executes the inspected statement, and records the previous values of the settings that it changes locally."""

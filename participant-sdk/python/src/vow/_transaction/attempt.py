@@ -112,6 +112,7 @@ class Attempt(Transaction):
     def after_commit(self, callback: Callable[[], object]) -> None:
         self.check_active("after_commit()")
         self.hooks.callbacks.append(Callback(callback, self.loop))
+        self.failures.effects += 1
 
     def check_active(self, what: str) -> None:
         if self.runtime.inherited:

@@ -84,6 +84,7 @@ class Initiator(Attempt):
             self.check_active("start_saga()")
             check_size([*self._sagas, request])
             self._sagas.append(request)
+            self.failures.effects += 1
 
             # The first saga has the xid as its ID, and the others add their index.
             return self.xid if len(self._sagas) == 1 else f"{self.xid}.{len(self._sagas) - 1}"
