@@ -88,6 +88,17 @@ func (t *transaction) classify(ctx context.Context, err error) error {
 	return err
 }
 
+// revealEscape reports a branch that the function has ended through the driver's connection. Its failure alone would
+// claim that nothing has committed. The work must have stopped.
+func (t *transaction) revealEscape(failure error) error {
+	for _, access := range t.accesses {
+		if conn, ok := access.Conn.Native.(interface{ IsIdle() bool }); ok && conn.IsIdle() {
+			return fmt.Errorf("%w (%v)", errs.PgEndedByApplication.With(access.DB.Name), failure)
+		}
+	}
+	return failure
+}
+
 // transientError returns the first transient error of the application's statements. The work must have stopped.
 func (t *transaction) transientError() error {
 	for _, access := range t.accesses {

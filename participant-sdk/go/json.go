@@ -83,6 +83,11 @@ func checkFieldNames[In any](step string, raw []byte) error {
 		return nil
 	}
 
+	// If all fields are optional, the input may be meant for other steps.
+	if zero, _ := wire.Marshal(reflect.New(t).Interface()); string(zero) == "{}" {
+		return nil
+	}
+
 	// Only the decoder knows its rules for names, so give it one key at a time.
 	for key := range object {
 		probe, _ := wire.Marshal(wire.Object{key: nil}) // cannot fail

@@ -38,7 +38,7 @@ type Lock struct {
 	ctx           context.Context
 	cancel        context.CancelCauseFunc
 	release       sync.Once
-	scope         any // of the context that has acquired it
+	scopes        []any // in which it was acquired
 }
 
 // lease covers all locks of a process.
@@ -173,7 +173,7 @@ func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (lo
 	for {
 		lock, err = c.requestLock(ctx, name, options, end)
 		if err == nil {
-			lock.scope = scopeOf(ctx)
+			lock.scopes = enclosingScopes(ctx)
 			return lock, nil
 		}
 		if err != errLeaseExpired {
@@ -327,16 +327,29 @@ func (l *Lock) Unlock() {
 // would miss its writes. After a fence, the fence's row stays locked until the commit.
 func (l *Lock) preventUnfencedCommit() {
 	err := errs.BadOptions.With("the lock '"+l.name+"' was released before its transaction committed",
-		"fence with it first, or acquire it before the transaction; for an unrelated lock, use vow.WithoutTransaction")
+		"fence with it first, or hold it around Client.Run; for an unrelated lock, use vow.WithoutTransaction")
 
-	switch scope := l.scope.(type) {
-	case *transaction:
-		if !scope.fences.has(l) {
-			scope.failUnlessFunctionFails(err)
-		}
-	case *local:
-		if !scope.fences.has(l) {
-			scope.Fail(err)
+	for _, enclosing := range l.scopes {
+		switch scope := enclosing.(type) {
+		case *transaction:
+			if !scope.fences.has(l) {
+				scope.failUnlessFunctionFails(err)
+			}
+		case *local:
+			if !scope.fences.has(l) {
+				scope.Fail(err)
+			}
 		}
 	}
+}
+
+// enclosingScopes returns the scope of ctx. For a request, it adds the transactions that the request is running,
+// because their functions may have captured its context.
+func enclosingScopes(ctx context.Context) []any {
+	scopes := []any{scopeOf(ctx)}
+	request, _ := scopeOf(ctx).(outside)
+	for _, inner := range request.running() {
+		scopes = append(scopes, scopeOf(inner))
+	}
+	return scopes
 }

@@ -1,6 +1,7 @@
 package vow
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -35,8 +36,9 @@ type Saga struct {
 	recorded int // steps that the coordinator has
 	position int
 	ended    bool
-	received []string // the names of signals
-	fault    error    // the latest error that the SDK has raised in this run
+	output   json.RawMessage // of the latest step
+	received []string        // the names of signals
+	fault    error           // the latest error that the SDK has raised in this run
 }
 
 type sagaHandler func(*Saga, json.RawMessage) (any, error)
@@ -156,6 +158,7 @@ func (s *Saga) take(step stepJSON, output any) (err error) {
 	}
 
 	s.position++
+	s.output = response.Output
 	if response.Output == nil && output != nil {
 		message := "the output of '" + step.Name + "' is unusable: " + response.Message
 		return errs.SagaRequestRejected.With(message)
@@ -276,7 +279,7 @@ type WaitOptions struct {
 }
 
 // WaitFor waits for a signal from [Client.SignalSaga], and yields its body. Only the first signal of a name counts,
-// so waiting for it again fails, unless the earlier wait had a default.
+// so waiting for it again fails, unless the earlier wait has yielded its default.
 func (s *Saga) WaitFor(signal string, options WaitOptions, output any) error {
 	if slices.Contains(s.received, signal) {
 		s.fault = errs.BadOptions.With(
@@ -286,11 +289,14 @@ func (s *Saga) WaitFor(signal string, options WaitOptions, output any) error {
 	}
 
 	wait := waitJSON{signal, Duration(options.Timeout), options.Default}
-	err := s.take(stepJSON{Name: signal, WaitFor: &wait}, output)
+	if err := s.take(stepJSON{Name: signal, WaitFor: &wait}, output); err != nil {
+		return err
+	}
 
-	// A default is indistinguishable from a body, and waiting again after it is correct.
-	if err == nil && options.Default == nil {
+	// Waiting again after a timeout is correct.
+	fallback, _ := wire.Marshal(options.Default) // take has encoded it too
+	if options.Default == nil || !bytes.Equal(s.output, fallback) {
 		s.received = append(s.received, signal)
 	}
-	return err
+	return nil
 }

@@ -106,7 +106,7 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	failure := t.classify(work, callInside(ctx, work, fn))
 	t.stopWork(cancel)
 	if failure != nil {
-		return failure
+		return t.revealEscape(failure)
 	}
 
 	// An operation that failed prevents the commit even if fn has ignored its error.

@@ -26,6 +26,8 @@ std::string resource_name(const wire::Command& command) {
 }
 
 // Returns a key that is the same for all attempts of a saga step.
+constexpr std::string_view ended_by_application_code = "VOW-5217";  // of every kind of database
+
 std::string step_key(const wire::Command& command) {
   return fmt::format("{} {} {}", command.xid, command.preparation.branch, static_cast<int>(command.action));
 }
@@ -174,7 +176,7 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
 void CommandDispatcher::invoke_step(const wire::Command& command, ResourceRegistry::Entry& resource,
                                     wire::Report& report) {
   const auto transact = [&](const SagaStepBody& body) {
-    run_saga_step_(command, resource.removal.get_token(), body);
+    transact_step(command, resource.removal.get_token(), body);
   };
   const StepRequest request{
       .id = {.xid = command.xid, .branch = command.preparation.branch, .nonce = 1},
@@ -193,6 +195,25 @@ void CommandDispatcher::invoke_step(const wire::Command& command, ResourceRegist
     resource.actions.compensate_step(request);
   }
   runtime_.after(step::finish, resource.name);
+}
+
+// If the step has committed by itself, each retry would commit again. It therefore keeps failing, without running,
+// until new code is deployed.
+void CommandDispatcher::transact_step(const wire::Command& command, const std::stop_token& stop,
+                                      const SagaStepBody& body) {
+  auto lock = runtime_.lock();
+  const auto escaped = escaped_steps_.find(step_key(command));
+  if (escaped != escaped_steps_.end()) std::rethrow_exception(escaped->second);
+  lock.unlock();
+
+  try {
+    run_saga_step_(command, stop, body);
+  } catch (const misuse& cause) {
+    if (cause.code() != ended_by_application_code) throw;
+    lock.lock();
+    escaped_steps_.emplace(step_key(command), std::current_exception());
+    throw;
+  }
 }
 
 std::optional<wire::Command> CommandDispatcher::end_step(const wire::Command& command) {

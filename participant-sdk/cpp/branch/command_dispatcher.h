@@ -37,6 +37,8 @@ class CommandDispatcher {
   void execute_step(const wire::Command& command);
   // Calls the step's action or its compensation, and adds the output to `report`.
   void invoke_step(const wire::Command& command, ResourceRegistry::Entry& resource, wire::Report& report);
+  // Runs a step in a transaction of its own.
+  void transact_step(const wire::Command& command, const std::stop_token& stop, const SagaStepBody& body);
   // Records that the step no longer runs. Returns a later command for it that needs its own response.
   [[nodiscard]] std::optional<wire::Command> end_step(const wire::Command& command);
   // Prepares a shared branch and votes for it.
@@ -56,6 +58,8 @@ class CommandDispatcher {
   std::atomic<std::size_t> queued_{0};
   // Guarded by the client mutex. The value is a later command for the same step, which needs a response too.
   std::map<std::string, std::optional<wire::Command>> running_steps_;
+  // The errors of steps that have committed outside their transactions. Guarded by the client mutex.
+  std::map<std::string, std::exception_ptr> escaped_steps_;
 };
 
 }  // namespace vow::sdk

@@ -161,7 +161,6 @@ std::optional<lock> acquire(const std::shared_ptr<sdk::ClientCore>& core, std::s
   waiting.finish(held ? "acquired" : "busy");
   if (!held) return std::nullopt;
   held->owner = core;
-  sdk::WorkScope::note_acquired(held->name);
   return lock(std::move(held));
 }
 

@@ -250,6 +250,12 @@ saga_status client::start_saga(const std::string& saga, const std::string& input
     sdk::WorkScope::reject(sdk::commits_alone("call client::start_saga()", "use tx::start_saga()"));
   }
 
+  if (sdk::WorkScope::is_in_saga_function() && options.key.empty()) {
+    throw sdk::bad_options(
+        "cannot start a saga without a key in a saga's function: each replay would start another",
+        "derive saga_options::key from saga::id()");
+  }
+
   auto request = sdk::make_start_request<wire::StartSagaRequest>(saga, input, options);
   request.traceparent = sdk::choose_parent(core_->tracer());
   request.__isset.traceparent = !request.traceparent.empty();

@@ -329,7 +329,7 @@ std::string check_topic_pattern(std::string pattern) {
   return sdk::check_topic(pattern);
 }
 
-std::shared_ptr<sink> make_sink(std::string name, blocking_function<const message&> deliver) {
+std::shared_ptr<sink> make_sink(std::string name, std::function<void(const message&)> deliver) {
   return std::make_shared<sdk::FunctionSink>(std::move(name), std::move(deliver));
 }
 

@@ -47,6 +47,11 @@ std::string describe_function_error(const std::exception_ptr& failure) {
   return message;
 }
 
+std::string without_whitespace(std::string text) {
+  std::erase_if(text, [](unsigned char c) { return std::isspace(c) != 0; });
+  return text;
+}
+
 bool is_refusal(const std::exception_ptr& failure) {
   try {
     std::rethrow_exception(failure);
@@ -184,8 +189,9 @@ std::string SagaRun::wait_for(const std::string& signal, std::chrono::millisecon
   if (received_signals_.contains(signal)) throw signal_already_received(id(), signal);
   std::string body = step(encode_wait_step(signal, timeout, fallback));
 
-  // A fallback is indistinguishable from a body, and waiting again after it is correct.
-  if (fallback.empty()) received_signals_.insert(signal);
+  // Waiting again after a timeout is correct. The coordinator has reformatted the fallback.
+  if (fallback.empty() || without_whitespace(body) != without_whitespace(fallback))
+    received_signals_.insert(signal);
   return body;
 }
 

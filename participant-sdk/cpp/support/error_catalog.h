@@ -43,7 +43,7 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 2> commits_alone{
     "{}; if the work must be independent, declare a vow::without_transaction before it", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> lock_released_early{
     "VOW-5004", "the lock '{}' was released before its transaction committed",
-    "use tx::lock(), fence with the lock first, or acquire it before the transaction; if the lock is unrelated, declare a vow::without_transaction before it", {}};
+    "use tx::lock(), fence with the lock first, or hold it around client::run(); if the lock is unrelated, declare a vow::without_transaction before it", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 0> call_reused{
     "VOW-5004", "one call was used for two requests or handlers, so the second would be taken for a duplicate, and not run",
     "create a call with tx::call() for each request, and pass each request to serve() only once", {}};

@@ -27,16 +27,12 @@ void WorkScope::reject(const misuse& cause) {
   throw cause;
 }
 
-void WorkScope::note_acquired(const std::string& lock_name) {
-  if (is_in_transaction()) innermost_scope->unfenced_locks_.insert(lock_name);
-}
-
 void WorkScope::note_fenced(const std::string& lock_name) {
-  if (is_in_transaction()) innermost_scope->unfenced_locks_.erase(lock_name);
+  if (is_in_transaction()) innermost_scope->fenced_locks_.insert(lock_name);
 }
 
 void WorkScope::note_released(const std::string& lock_name) {
-  if (!is_in_transaction() || innermost_scope->unfenced_locks_.erase(lock_name) == 0) return;
+  if (!is_in_transaction() || innermost_scope->fenced_locks_.contains(lock_name)) return;
 
   // Leave a failing body its own error, which a caller may expect.
   if (std::uncaught_exceptions() > 0) return;

@@ -30,16 +30,15 @@ class WorkScope {
   // is_in_transaction().
   [[noreturn]] static void reject(const misuse& cause);
 
-  // These prevent the commit if the work acquires a named lock and releases it again, because the next holder
+  // These prevent the commit if the work releases a named lock, because the next holder
   // would miss its writes. A fence makes that safe: its row stays locked until the commit.
-  static void note_acquired(const std::string& lock_name);
   static void note_fenced(const std::string& lock_name);
   static void note_released(const std::string& lock_name);
 
  private:
   const PreventCommit prevent_commit_;  // empty in a saga's function
   const WorkScope* const outer_;
-  mutable std::set<std::string> unfenced_locks_;  // Only the scope's own thread uses it.
+  mutable std::set<std::string> fenced_locks_;  // Only the scope's own thread uses it.
 };
 
 }  // namespace vow::sdk

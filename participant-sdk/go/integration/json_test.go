@@ -62,3 +62,20 @@ func TestStepRejectsAnInputWithoutAKnownField(t *testing.T) {
 	expect(t, "the state with a further field", run(map[string]int{"amount": 0, "tip": 1}), "completed")
 	s.expectBalance(t, 90)
 }
+
+func TestStepWithOptionalFieldsAcceptsAnyObject(t *testing.T) {
+	type notice struct {
+		Note string `json:"note,omitempty"`
+	}
+	s := startService(t, vow.Config{})
+
+	execute := func(ctx context.Context, _ notice) error { return s.withdraw(ctx) }
+	expectError(t, vow.RegisterStep(background, s.db, "notify", vow.StepWithoutOutput(execute, execute)), nil)
+	expectError(t, vow.RegisterSaga(s.Client, s.name, func(saga *vow.Saga, input map[string]int) (any, error) {
+		options := vow.StepOptions{Call: s.name + "/notify", Input: input, Retry: &vow.Retry{MaxAttempts: 1}}
+		return nil, saga.Step("notify", options, nil)
+	}), nil)
+
+	id := vow.Must(s.StartSaga(background, s.name, map[string]int{"order": 1}, vow.SagaOptions{})).ID
+	expect(t, "the state", vow.Must(s.WaitForSaga(background, id)).State, "completed")
+}

@@ -29,6 +29,15 @@ func TestLockCannotBeReleasedBeforeItsTransactionCommits(t *testing.T) {
 	}), once)
 	expectText(t, fmt.Sprint(err), "was released before")
 
+	// The function captures the context of a request that has no transaction.
+	captured := s.route(t, vow.ServeOptions{}, func(_ http.ResponseWriter, r *http.Request) {
+		expectCode(t, s.Run(r.Context(), "captured", func(ctx context.Context) error {
+			defer vow.Must(s.Lock(r.Context(), s.name, vow.LockOptions{})).Unlock()
+			return s.withdraw(ctx)
+		}), "VOW-5004")
+	})
+	vow.Must(send(background, http.DefaultClient, "POST", captured, ""))
+
 	decline := func(ctx context.Context) error { return cmp.Or(withdrawLocked(ctx), errDeclined) }
 	expect(t, "the error of Run", s.Run(background, "declined", decline), errDeclined)
 	expect(t, "the error of Local", s.db.Local(background, decline), errDeclined)

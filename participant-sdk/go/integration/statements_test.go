@@ -32,6 +32,21 @@ func TestSQLThatEndsTheTransactionIsNotSent(t *testing.T) {
 	})
 }
 
+func TestRollbackReportsACommitOnTheConnectionOfPgx(t *testing.T) {
+	s := startService(t, vow.Config{})
+	err := s.Run(background, "raw", func(ctx context.Context) error {
+		conn := vow.Must(s.db.Acquire(ctx))
+		defer conn.Release()
+
+		tx := vow.Must(conn.Conn().Begin(ctx))
+		vow.Must(tx.Exec(ctx, withdraw))
+		expectError(t, tx.Commit(ctx), nil)
+		return errDeclined
+	})
+	expectCode(t, err, "VOW-5217")
+	s.expectBalance(t, 90)
+}
+
 func TestLocalSettingEndsWithItsTx(t *testing.T) {
 	const settings = `SELECT concat_ws(' ', current_setting('app.tenant', true), current_setting('search_path'),
 		current_setting('timezone'), current_user, nullif(current_setting('app.user', true), ''))`

@@ -107,6 +107,9 @@ type sdkConn struct {
 
 func (c *sdkConn) State() *adapter.ConnState { return c.state }
 
+// IsIdle reports whether the connection is outside a transaction, as after a commit through [Conn.Conn].
+func (c *sdkConn) IsIdle() bool { return c.Native.PgConn().TxStatus() == 'I' }
+
 func (c *sdkConn) Release(reusable bool) {
 	defer func() { <-c.slots }()
 

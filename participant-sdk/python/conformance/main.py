@@ -44,6 +44,8 @@ def run_saga(saga: vow.Saga, elements: list[Json]) -> list[object]:
     for element in elements:
         if "record" in element:
             outputs.append(saga.record(element["name"], secrets.token_hex))
+        elif "timeout_ms" in element:
+            outputs.append(saga.wait_for(element["name"], element["timeout_ms"] / 1000, {"is late": True}))
         elif "wait" in element:
             outputs.append(saga.wait_for(element["name"]))
         else:

@@ -172,7 +172,10 @@ std::string run_saga(vow::saga& saga, const std::string& input) {
     const std::string name = text(step, "name");
     if (!outputs.empty()) outputs += ',';
     if (step.has("record")) outputs += saga.record(name, [] { return to_json(random_hex(16)); });
-    if (step.has("wait")) outputs += saga.wait_for(name);
+    if (step.has("wait")) {
+      const milliseconds timeout(step.optValue("timeout_ms", 0));
+      outputs += saga.wait_for(name, timeout, timeout.count() > 0 ? R"({ "is late": true })" : "");
+    }
     if (step.has("call"))
       outputs += saga.step(name, {.call = text(step, "call"), .input = to_json(step.get("input"))});
     if (step.has("bug") && std::filesystem::exists(text(step, "bug"))) throw std::out_of_range("no discount");

@@ -99,12 +99,18 @@ class Sagas(ConformanceTest):
 
     def test_second_wait_for_a_received_signal_stalls_the_saga(self):
         bank = self.bank_with_empty_status()
-        program = bank.programs[0]
+        first, second = bank.programs  # The status has one finding for each function.
 
-        waits = [{"name": "instalment", "wait": True}] * 2
-        saga = program.post("/start", saga=program.name, input=waits, key="instalments")["id"]
-        program.post("/signal", id=saga, signal="instalment", body=None)
-        self.assert_stalls(bank, saga, "has already received the signal")
+        def wait_twice(program, **options):
+            waits = [{"name": "instalment", "wait": True, **options}] * 2
+            return program.post("/start", saga=program.name, input=waits, key=str(options))["id"]
+
+        for saga in (wait_twice(first), wait_twice(second, timeout_ms=600_000)):
+            first.post("/signal", id=saga, signal="instalment", body=None)
+            self.assert_stalls(bank, saga, "has already received the signal")
+
+        reminders = first.post("/wait", id=wait_twice(first, timeout_ms=10), timeout_ms=30_000)
+        self.assertEqual(reminders["result"], [{"is late": True}] * 2)
 
     @on_each_database
     def test_compensation_fails_while_its_row_is_lost(self, bank, first, _):

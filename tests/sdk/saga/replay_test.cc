@@ -267,16 +267,17 @@ TEST_F(SagaReplay, ExceptionInRecordRetriesTheRun) {
 }
 
 TEST_F(SagaReplay, UnusableOutputFailsItsUseWithTheCause) {
-  // The test kit has no HTTP steps, so copies of a large signal exhaust the saga's allowance instead.
-  const auto worker = start_worker("worker", [](saga& s, const std::string& input) {
+  // The test kit has no HTTP steps, so copies of a large signal exhaust the saga's allowance instead. The
+  // function may wait for it repeatedly, because it equals the fallback.
+  const std::string document = '"' + std::string(30'000, 'x') + '"';
+  const auto worker = start_worker("worker", [&](saga& s, const std::string& input) {
     std::string large;
-    for (int i = 0; i < 3; ++i) large = s.wait_for("document", 1h, "null");
+    for (int i = 0; i < 3; ++i) large = s.wait_for("document", 1h, document);
     return input == "1" ? s.step("pay", {.call = "shop/book", .input = large, .pivot = true}) : large;
   });
   for (const char* input : {"1", "2"}) {
     const std::string id = start(input);
-    ASSERT_EQ(app_.signal_saga(id, "document", '"' + std::string(30'000, 'x') + '"'),
-              signal_result::accepted);
+    ASSERT_EQ(app_.signal_saga(id, "document", document), signal_result::accepted);
     expect_stalled(id, "is unusable: the saga's values");
   }
   EXPECT_EQ(trace(), "");
@@ -289,6 +290,15 @@ TEST_F(SagaReplay, TransactionIsAllowedOnlyInARecordedValue) {
   });
   EXPECT_EQ(outcome_of(start("1")).result, "7");
   expect_stalled(start("2"), "cannot begin 'read' in a saga's function");
+}
+
+TEST_F(SagaReplay, ChildSagaNeedsAKey) {
+  const auto worker = start_worker("worker", [&](saga& s, const std::string& input) {
+    app_.start_saga("child", {}, {.key = input == "1" ? s.id() : ""});
+    return input;
+  });
+  EXPECT_EQ(outcome_of(start("1")).state, saga_state::completed);
+  expect_stalled(start("2"), "each replay would start another");
 }
 
 TEST_F(SagaReplay, LongestWaitDoesNotOverflow) {

@@ -62,6 +62,7 @@ TEST(Bodies, AmbiguousOrDiscardedStatusDoesNotCompile) {
 
   EXPECT_TRUE(makes_sink<void (*)(const message&)>);
   EXPECT_FALSE(makes_sink<bool (*)(const message&)>);
+  EXPECT_FALSE(makes_sink<delivery (*)(const message&)>);
 
   EXPECT_TRUE((std::constructible_from<hook, void (*)(const branch_info&, std::string&)>));
   EXPECT_FALSE((std::constructible_from<hook, bool (*)(const branch_info&, std::string&)>));

@@ -10,15 +10,16 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <span>
 #include <stop_token>
 #include <string>
+#include <type_traits>
 #include <vector>
 
-#include "vow/blocking.h"
 #include "vow/export.h"
 #include "vow/resource.h"
 
@@ -91,7 +92,11 @@ class VOW_EXPORT sink {
 
 /// Returns a sink that calls `deliver` for one message at a time. An exception rejects that message.
 [[nodiscard]] VOW_EXPORT std::shared_ptr<sink> make_sink(std::string name,
-                                                         blocking_function<const message&> deliver);
+                                                         std::function<void(const message&)> deliver);
+/// Rejects a function with a result, because the sink would ignore it, and delete the message.
+template <std::invocable<const message&> Function>
+  requires(!std::is_void_v<std::invoke_result_t<Function&, const message&>>)
+std::shared_ptr<sink> make_sink(std::string, Function) = delete;  // Return nothing, and throw to fail.
 
 /// Assigns topics to a sink. The first route that matches a topic applies. Routes may share a sink.
 struct route {

@@ -125,7 +125,7 @@ class VOW_EXPORT saga {
   /// Same as sleep(), but until a point in time, which must come from the input, an output or record().
   void sleep_until(const std::string& name, std::chrono::system_clock::time_point time);
   /// Waits for a signal from client::signal_saga(), and returns its JSON body. Only the first signal of a
-  /// name counts, so waiting for it again throws misuse, unless the earlier wait had a `fallback`. After `timeout`, unless that is 0, returns the JSON value `fallback`, or aborts the saga if
+  /// name counts, so waiting for it again throws misuse, unless the earlier wait has returned its `fallback`. After `timeout`, unless that is 0, returns the JSON value `fallback`, or aborts the saga if
   /// `fallback` is empty.
   std::string wait_for(const std::string& signal, std::chrono::milliseconds timeout = {},
                        const std::string& fallback = {});

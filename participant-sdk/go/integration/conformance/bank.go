@@ -80,6 +80,7 @@ type sagaElement struct {
 	Name, Call, Bug      string
 	Input                json.RawMessage
 	Record, Wait, Refuse bool
+	TimeoutMs            time.Duration `json:"timeout_ms"`
 }
 
 type bank struct {
@@ -237,7 +238,11 @@ func runSaga(saga *vow.Saga, elements []sagaElement) (_ []json.RawMessage, err e
 			random := func(context.Context) (any, error) { return randomHex(8), nil }
 			err = saga.Record(e.Name, random, &outputs[i])
 		case e.Wait:
-			err = saga.WaitFor(e.Name, vow.WaitOptions{}, &outputs[i])
+			options := vow.WaitOptions{Timeout: e.TimeoutMs * time.Millisecond}
+			if options.Timeout > 0 {
+				options.Default = object{"is late": true}
+			}
+			err = saga.WaitFor(e.Name, options, &outputs[i])
 		default:
 			err = saga.Step(e.Name, vow.StepOptions{Call: e.Call, Input: e.Input}, &outputs[i])
 		}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import json
 import math
 import queue
 import secrets
@@ -173,7 +174,7 @@ class Saga:
         self._send = send
         self._loop = loop
         self._position = 0
-        self._received: set[str] = set()  # the signals that a wait without a default has returned
+        self._received: set[str] = set()  # the names of signals
         self._ended = False
 
     def step(
@@ -230,7 +231,7 @@ class Saga:
             wait["default"] = default
 
         body = self._take({"name": signal, "wait_for": wait})
-        if default is _UNSET:
+        if default is _UNSET or body != json.loads(to_json(default)):  # waiting again after a timeout is correct
             self._received.add(signal)
         return body
 

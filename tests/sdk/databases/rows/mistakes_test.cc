@@ -168,6 +168,20 @@ TEST_F(MistakesInPostgres, RawCommitIsReportedByARollback) {
   EXPECT_EQ(database_.outside(total), "4");
 }
 
+TEST_F(MistakesInPostgres, StepWithARawCommitIsNotRepeated) {
+  const auto execute = [&](tx& txn, const branch_info&, std::string&) {
+    raise(txn, raise_tea);
+    raise(txn, "commit");
+  };
+  prices_->saga_transaction("raise", execute, [](tx&, const branch_info&, std::string&) {});
+
+  const std::string definition = R"({"name": "raise", "steps": [{"name": "raise", "call": "prices/raise",
+      "retry": {"max_attempts": 3, "initial_backoff": "10ms"}}]})";
+  const saga_status status = client_.start_saga(definition, {}, {.wait = std::chrono::seconds(60)});
+  EXPECT_EQ(status.state, saga_state::compensated);
+  EXPECT_EQ(database_.outside(total), "1");
+}
+
 TEST_F(MistakesInPostgres, LockThatEndsInsideTheBodyNeedsAFence) {
   const auto raise_under_lock = [&](bool is_fenced) {
     client_.run("raise", [&](tx& txn) {
