@@ -281,7 +281,7 @@ constexpr Explanation all_explanations[] = {
     {"VOW-5001", "no coordinator", "No coordinator accepted the request in time, so it had no effect: no transaction has committed, no saga has begun, no signal was delivered, and no lock is held.",
      "The cluster is down, has no quorum or is unreachable, or the endpoints are wrong. Once a client has had no session for its coordinator timeout (5 s), it fails new work without waiting. A request for a saga or a lock also fails like this at a limit, or if the application stops waiting.",
      "Check `vow cluster status`, and that VOW_ENDPOINTS or the client's option for the endpoints lists the members. A request for a saga or a lock can then be repeated. Run the transaction again only if its initiator received this error with the outcome `rolled_back`. If it is reported from phase two, recovery or a saga step, do not: Vow retries automatically."},
-    {"VOW-5002", "stopped", "The transaction did not begin or commit, because its stop token was triggered.",
+    {"VOW-5002", "stopped", "The transaction did not begin, because its stop token was triggered.",
      "The application is shutting down or cancelled the operation.",
      "No action is needed. The transaction had no effect."},
     {"VOW-5003", "used after fork", "A client or a SQLite resource was used in a child process after fork().",

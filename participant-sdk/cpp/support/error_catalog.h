@@ -29,9 +29,6 @@ inline constexpr sdk::ErrorTemplate<vow::unavailable, 2> lock_unavailable{
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> stopped{
     "VOW-5002", "'{}' was cancelled by its stop token before it began",
     "no work was done", {}};
-inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> stopped_before_commit{
-    "VOW-5002", "'{}' was cancelled by its stop token before its commit",
-    "its work is rolled back", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 0> used_after_fork{
     "VOW-5003", "cannot use a client that was created before fork(): its threads run in the parent process",
     "create a new client in the child process", {}};

@@ -690,9 +690,6 @@ void Transaction::begin_commit() {
   if (const auto cause = rollback_cause()) std::rethrow_exception(cause);
   if (try_failure_) std::rethrow_exception(try_failure_);
 
-  // The body may have seen the request too, and returned before it had finished.
-  if (options_.stop.stop_requested()) throw stopped_before_commit(xid_, name_);
-
   stop_deadlock_tracking();
   if (const auto failed = call_failure()) std::rethrow_exception(failed);
   if (!std::ranges::all_of(calls_, &Call::completed)) throw incomplete_call(xid_, name_);

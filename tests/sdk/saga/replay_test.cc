@@ -268,11 +268,11 @@ TEST_F(SagaReplay, ExceptionInRecordRetriesTheRun) {
 
 TEST_F(SagaReplay, UnusableOutputFailsItsUseWithTheCause) {
   // The test kit has no HTTP steps, so copies of a large signal exhaust the saga's allowance instead. The
-  // function may wait for it repeatedly, because it equals the fallback.
-  const std::string document = '"' + std::string(30'000, 'x') + '"';
+  // function may wait for it repeatedly, because only whitespace distinguishes it from the fallback.
+  const std::string document = '"' + std::string(30'000, ' ') + '"';
   const auto worker = start_worker("worker", [&](saga& s, const std::string& input) {
     std::string large;
-    for (int i = 0; i < 3; ++i) large = s.wait_for("document", 1h, document);
+    while (!large.starts_with(unusable_output_prefix)) large = s.wait_for("document", 1h, R"("")");
     return input == "1" ? s.step("pay", {.call = "shop/book", .input = large, .pivot = true}) : large;
   });
   for (const char* input : {"1", "2"}) {

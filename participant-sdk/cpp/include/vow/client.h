@@ -138,7 +138,7 @@ struct run_options {
   /// How long a successful commit waits for the branches in other processes to finish. A registered
   /// transaction also waits this long for its final rollback.
   std::chrono::milliseconds completion_timeout{5'000};
-  /// Cancels waits, and prevents a commit that has not begun.
+  /// Cancels waits and retries. A body that returns still commits, so one that stops early must throw.
   std::stop_token stop{};
   /// Applies to serve() only. If true, all calls of a transaction that this process serves use the same
   /// branches and see each other's changes. The branches are prepared at commit time, which costs an extra

@@ -201,16 +201,6 @@ TEST_F(MistakesInPostgres, LockThatEndsInsideTheBodyNeedsAFence) {
   EXPECT_EQ(database_.outside(total), "2");
 }
 
-TEST_F(MistakesInPostgres, BodyThatReturnsAfterAStopRequestDoesNotCommit) {
-  std::stop_source shutdown;
-  const auto body = [&](tx& txn) {
-    raise(txn, raise_tea);
-    shutdown.request_stop();
-  };
-  EXPECT_EQ(code_of([&] { client_.run("raise", {.stop = shutdown.get_token()}, body); }), "VOW-5002");
-  EXPECT_EQ(database_.outside(total), "0");
-}
-
 TEST_F(MistakesInPostgres, LongestTimeoutsDoNotOverflow) {
   constexpr auto longest = std::chrono::milliseconds::max();
   const run_options unlimited{.timeout = longest, .outcome_timeout = longest, .completion_timeout = longest};
