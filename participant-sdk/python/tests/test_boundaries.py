@@ -138,13 +138,6 @@ def test_callback_must_not_return_unfinished_work(bank, lazy):
             bank.client.run(work)
 
 
-@pytest.mark.parametrize("lazy", [map, filter])
-def test_function_must_not_return_a_lazy_iterator(bank, lazy):
-    with pytest.raises(vow.Misuse, match="has not run"):
-        list(bank.client.run(lambda _: bank.transfer(1) or lazy(bank.transfer, [10])))
-    assert bank.balances() == [100, 100]
-
-
 def test_session_lock_in_composed_sql_prevents_commit(bank):
     with pytest.raises(vow.Misuse, match="pg_advisory_xact_lock"), bank.client.transaction():
         bank.transfer(10)

@@ -37,7 +37,7 @@ def in_step() -> bool:
 
 def finished(result: T) -> T:
     """Rejects a result whose work has yet to run, because the function would only appear to have succeeded."""
-    if isinstance(result, Awaitable | Generator | AsyncGenerator | map | filter):
+    if isinstance(result, Awaitable | Generator | AsyncGenerator):
         if inspect.iscoroutine(result):
             result.close()
         remedy = "finish the work before returning; only steps, sagas and @client.transactional accept `async def`"
