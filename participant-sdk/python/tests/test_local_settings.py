@@ -56,6 +56,17 @@ def test_role_and_time_zone_end_but_a_setting_of_the_connection_stays(shop, tena
 
 
 @drivers("postgresql+psycopg")
+@pytest.mark.parametrize("lasting", [text("set search_path = east"), set_path("east", is_local=False)])
+def test_plain_set_supersedes_a_local_one(shop, tenants, lasting):
+    with shop.client.transaction():
+        with shop.engine.begin() as connection:
+            connection.execute(set_path("west"))
+            connection.execute(lasting)
+        shop.add(1, 10)
+    assert first_balances(shop) == [100, 110, 100]
+
+
+@drivers("postgresql+psycopg")
 @pytest.mark.parametrize("ends_first", [0, 1])
 def test_overlapping_sessions_keep_their_tenant(shop, tenants, ends_first):
     with shop.client.transaction():

@@ -14,7 +14,9 @@ import vow
 
 
 @databases("postgres", "mysql")
-@pytest.mark.parametrize("script", [f"-- seed\nBEGIN; {CREDIT}; COMMIT;", "select 1; commit and chain", "COMMIT"])
+@pytest.mark.parametrize(
+    "script", [f"-- seed\nBEGIN; {CREDIT}; COMMIT;", "select 1; commit and chain", "COMMIT", f"{CREDIT}; END;"]
+)
 def test_script_with_a_commit_is_not_sent(client, database, script):
     for block in (client.transaction, database.local):
         with pytest.raises(vow.Misuse, match=r"VOW-5004.*cannot run"), block():

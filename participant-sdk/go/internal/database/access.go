@@ -88,11 +88,11 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 	}
 
 	// A change of a setting counts as a write, so that no other Tx can make its own until this one has ended.
-	var settings []string
+	var settings []sqltext.Setting
 	if tx != nil && a.DB.Dialect == dialect.Postgres {
-		settings = sqltext.LocalSettings(statements, args)
+		settings = sqltext.Settings(statements, args)
 	}
-	isWrite := len(settings) > 0 || !sqltext.IsRead(statement)
+	isWrite := slices.ContainsFunc(settings, func(s sqltext.Setting) bool { return s.IsLocal }) || !sqltext.IsRead(statement)
 
 	run := func() error {
 		if err := a.beforeStatement(tx, isWrite); err != nil {

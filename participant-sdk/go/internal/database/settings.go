@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"vow.invalid/vow/internal/sqltext"
 )
 
 // setting is the value that a setting of PostgreSQL had before a Tx changed it with SET LOCAL or set_config.
@@ -12,15 +14,23 @@ import (
 // Without Vow, such a change ends with the Tx. A return to the savepoint reverts it, but a commit must restore it.
 type setting struct{ name, value string }
 
-// keepSettings calls send, which changes the named settings, and remembers their values from before tx.
-func (a *Access) keepSettings(ctx context.Context, tx *Tx, names []string, send func() error) error {
-	if len(names) == 0 {
+// keepSettings calls send, which makes the changes, and remembers their values from before tx.
+func (a *Access) keepSettings(ctx context.Context, tx *Tx, changes []sqltext.Setting, send func() error) error {
+	if len(changes) == 0 {
 		return send()
 	}
 
-	kept := tx.settings
-	for _, name := range names {
-		if slices.ContainsFunc(kept, func(s setting) bool { return s.name == name }) {
+	kept := slices.Clone(tx.settings)
+	for _, change := range changes {
+		name := change.Name
+		hasName := func(s setting) bool { return s.name == name }
+
+		// A plain SET supersedes a local one.
+		if !change.IsLocal {
+			kept = slices.DeleteFunc(kept, hasName)
+			continue
+		}
+		if slices.ContainsFunc(kept, hasName) {
 			continue
 		}
 
@@ -42,7 +52,7 @@ func (a *Access) keepSettings(ctx context.Context, tx *Tx, names []string, send 
 
 // restoreSettings reverts the changes of tx in reverse order, because a later role may lack the right to an earlier one.
 func (tx *Tx) restoreSettings() error {
-	if tx.settings == nil {
+	if len(tx.settings) == 0 {
 		return nil
 	}
 

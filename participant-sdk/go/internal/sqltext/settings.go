@@ -16,26 +16,34 @@ var specialSettings = map[string]string{
 	"session": "session_authorization",
 }
 
-// LocalSettings returns the names of the settings that PostgreSQL's statements change until the end of the
-// transaction. args has the values of the parameters. It omits a name that the server computes.
-func LocalSettings(statements []Statement, args []any) (names []string) {
+// Setting is a change of one of PostgreSQL's settings.
+type Setting struct {
+	Name    string
+	IsLocal bool // it lasts until the end of the transaction
+}
+
+// Settings returns the changes that PostgreSQL's statements make, in order. args has the values of the parameters. It
+// omits a name that the server computes.
+func Settings(statements []Statement, args []any) (changes []Setting) {
 	for _, s := range statements {
-		if IsOneOf(s[0], "set") && IsOneOf(s.token(1), "local") {
-			names = append(names, s[2:].settingName())
+		if IsOneOf(s[0], "set") && IsOneOf(s.token(1), "local", "session") {
+			changes = append(changes, Setting{s[2:].settingName(), IsOneOf(s[1], "local")})
+		} else if IsOneOf(s[0], "set") {
+			changes = append(changes, Setting{s[1:].settingName(), false})
 		}
 
 		for i, token := range s {
 			if IsOneOf(token, "set_config") && s.token(i+1) == "(" {
-				names = append(names, s[i+2:].localConfigName(args))
+				changes = append(changes, s[i+2:].configChange(args))
 			}
 		}
 	}
 
 	// The modes of a transaction cannot be set back.
-	return slices.DeleteFunc(names, func(name string) bool { return name == "" || strings.HasPrefix(name, "transaction_") })
+	return slices.DeleteFunc(changes, func(s Setting) bool { return s.Name == "" || strings.HasPrefix(s.Name, "transaction_") })
 }
 
-// settingName returns the name in the tokens after SET LOCAL, or "".
+// settingName returns the name in the tokens after SET and its scope, or "".
 func (s Statement) settingName() string {
 	end := slices.IndexFunc(s, func(token string) bool { return IsOneOf(token, "=", "to") })
 	if end < 0 {
@@ -44,18 +52,13 @@ func (s Statement) settingName() string {
 	return strings.ToLower(strings.ReplaceAll(strings.Join(s[:end], ""), `"`, ""))
 }
 
-// localConfigName returns the name in the arguments of set_config, or "" unless the call is local.
-func (s Statement) localConfigName(args []any) string {
+// configChange returns the change that the arguments of set_config describe. Its name may be "".
+func (s Statement) configChange(args []any) Setting {
 	arguments := s.arguments()
 	if len(arguments) != 3 {
-		return ""
+		return Setting{}
 	}
-
-	isLocal := arguments[2].constant(args)
-	if !IsOneOf(isLocal, "true", "t", "on") {
-		return ""
-	}
-	return strings.ToLower(arguments[0].constant(args))
+	return Setting{strings.ToLower(arguments[0].constant(args)), IsOneOf(arguments[2].constant(args), "true", "t", "on")}
 }
 
 // arguments splits the tokens after the opening parenthesis of a call.

@@ -90,7 +90,12 @@ func TestOnlyLocalSettingsWithKnownNamesAreFound(t *testing.T) {
 		"SELECT set_config(key, '', true), set_config($3, '', true), set_config(": "",
 		"SET LOCAL TRANSACTION READ ONLY; SET LOCAL transaction_read_only = on":   "",
 	} {
-		names := LocalSettings(Split(text, false), []any{"app.user", true})
+		var names []string
+		for _, change := range Settings(Split(text, false), []any{"app.user", true}) {
+			if change.IsLocal {
+				names = append(names, change.Name)
+			}
+		}
 		if got := strings.Join(names, " "); got != want {
 			t.Errorf("the result for %q is %q", text, got)
 		}

@@ -21,6 +21,8 @@ _CONTROL = re.compile(
 )
 # After a semicolon, BEGIN and END may belong to the body of a routine.
 _LATER_CONTROL = re.compile(r";\s*(?:commit|abort|rollback(?!\s+(?:\w+\s+)?to\b))\b", re.I)
+_LATER_END = re.compile(r";\s*end(?:\s+(?:work|transaction))?\s*(?:;|$)", re.I)
+_ROUTINE_BODY = re.compile(r"\b(?:procedure|function|trigger|event|atomic)\b", re.I)
 _QUOTED = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|(\$\w*\$).*?\1|--[^\n]*|/\*.*?\*/""", re.S)
 _KEEPS_DATA = re.compile(
     _PREFIX + r"(?:select|values|table|explain|set|reset|lock|savepoint|release|rollback|declare|fetch|close)\b",
@@ -38,8 +40,12 @@ def controls_transaction(sql: str) -> bool:
         return True
 
     # Look for the words first, because removing the literals of a large statement is slow.
-    has_words = ";" in sql and any(word in sql.lower() for word in ("commit", "abort", "rollback"))
-    return has_words and bool(_LATER_CONTROL.search(_QUOTED.sub(" ", sql)))
+    if ";" not in sql or not any(word in sql.lower() for word in ("commit", "abort", "rollback", "end")):
+        return False
+
+    unquoted = _QUOTED.sub(" ", sql)
+    has_end = _LATER_END.search(unquoted) and not _ROUTINE_BODY.search(unquoted)
+    return bool(has_end or _LATER_CONTROL.search(unquoted))
 
 
 def find_own_savepoint(sql: str) -> tuple[str, bool] | None:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-_CANDIDATE = re.compile(r"\bset(?:_config|\s+local)\b", re.I)
+_CANDIDATE = re.compile(r"\bset(?:_config|\s+local)\b|(?:^|;|\*/)\s*set\b", re.I)
 _TOKEN = re.compile(
     r"""--[^\n]*|/\*.*?\*/|(\$[a-z_]*\$).*?\1|'(?:[^']|'')*'|%%|%s|%\(\w+\)s|\$\d+|::\w+|(?:[\w.]|"[^"]*")+|\S""", re.S
 )
@@ -22,21 +22,23 @@ _KEYWORDS = {
 }
 
 
-def local_settings(sql: str, parameters: Any) -> list[str]:
-    """Returns the names of the settings that the SQL changes locally. Omits a name that the server computes."""
+def changed_settings(sql: str, parameters: Any) -> dict[str, bool]:
+    """Returns whether the SQL's last change of each setting is local. Omits a name that the server computes."""
     if not _CANDIDATE.search(sql):
-        return []
+        return {}
 
     tokens = [";", *_tokens(sql, parameters), ";"]
-    names = []
+    is_local = {}
     for index, token in enumerate(tokens):
-        if tokens[index : index + 3] == [";", "set", "local"]:
-            names.append(_KEYWORDS.get(tokens[index + 3], tokens[index + 3]))
+        if token == "set" and tokens[index - 1] == ";":
+            scope = tokens[index + 1]
+            name = tokens[index + 2] if scope in ("local", "session") else scope
+            is_local[_KEYWORDS.get(name, name)] = scope == "local"
         elif token.removeprefix("pg_catalog.") == "set_config":
             match list(_arguments(tokens[index + 2 :])):
-                case [[name], _, ["true" | "'true'" | "'t'" | "'on'"]] if name.startswith("'"):
-                    names.append(name.strip("'"))
-    return [name for name in names if _NAME.fullmatch(name)]
+                case [[name], _, [flag]] if name.startswith("'"):
+                    is_local[name.strip("'")] = flag in ("true", "'true'", "'t'", "'on'")
+    return {name: value for name, value in is_local.items() if _NAME.fullmatch(name)}
 
 
 def _tokens(sql: str, parameters: Any) -> Iterator[str]:
@@ -87,6 +89,11 @@ class LocalSettings:
     def record(self, session: object, previous: Mapping[str, str]) -> None:
         with self._mutex:
             self._changes += [_Change(session, name, value) for name, value in previous.items()]
+
+    def keep(self, names: Collection[str]) -> None:
+        """Forgets the local changes of these settings, which a plain SET has superseded."""
+        with self._mutex:
+            self._changes = [change for change in self._changes if change.name not in names]
 
     def end(self, session: object) -> None:
         """Reverts the session's changes in reverse order, because a later role may lack the right to an earlier one."""

@@ -18,7 +18,7 @@ from .._threads import backoff, log
 from .markers import Markers
 from .pools import BorrowedPool, Pool
 from .savepoint import Savepoint, controls_transaction, find_own_savepoint
-from .settings import LocalSettings, local_settings
+from .settings import LocalSettings, changed_settings
 
 T = TypeVar("T")
 _DEADLINE_GRACE = 0.5  # lets a prepare that began just before the deadline finish
@@ -174,13 +174,16 @@ class Work(Guard[C]):
 
     def keep_settings(self, session: object, parameters: object, execute: Callable[[], T]) -> T:
         """Executes the inspected statement, and records the previous values of the settings that it changes locally."""
-        names = local_settings(self._sql, parameters) if self.link.HAS_LOCAL_SETTINGS else []
-        if not names:
+        is_local = changed_settings(self._sql, parameters) if self.link.HAS_LOCAL_SETTINGS else {}
+        if not is_local:
             return execute()
 
-        previous = self.link.read_settings(names)
+        local_names = [name for name in is_local if is_local[name]]
+        previous = self.link.read_settings(local_names) if local_names else {}
         result = execute()
+
         self.settings.record(session, previous)  # only now, because a name may be invalid
+        self.settings.keep(is_local.keys() - local_names)
         return result
 
     def _watch_statement(self) -> None:

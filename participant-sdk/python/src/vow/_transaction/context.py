@@ -73,7 +73,7 @@ def watch_release(lock: Lock) -> None:
         if (lock.name, lock.token) not in transaction.fences:
             message = f"the lock '{lock.name}' was released before its transaction committed"
             remedy = (
-                "fence with it first, or acquire it before the transaction; for an unrelated lock, use "
+                "fence with it first, or hold it around the whole transaction; for an unrelated lock, use "
                 "vow.without_transaction()"
             )
             transaction.failures.obstacles.append(misuse(message, remedy))
