@@ -78,7 +78,7 @@ func TestLocalSettingEndsWithItsTx(t *testing.T) {
 			}
 
 			tx := db.begin(ctx)
-			vow.Must(tx.Exec("SET LOCAL app.user = 'brief'; SET LOCAL app.tenant = 'brief'; SET app.tenant = 'east'"))
+			vow.Must(tx.Exec(`SET LOCAL app."user" = 'brief'; SET LOCAL app.tenant = 'brief'; SET app.tenant = 'east'`))
 			vow.Must(tx.Exec("SELECT set_config('app.user', 'lasting', false)"))
 			expectError(t, tx.Commit(), nil)
 			expectText(t, read(db.QueryRowContext(ctx, settings)), "east")

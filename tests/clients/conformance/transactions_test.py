@@ -11,7 +11,7 @@ from conformance.transfers import MESSAGES, SERIALIZATION_FAILURE, statements
 from servers import request
 
 DUPLICATE_KEY = "INSERT INTO account VALUES (0, 0, 0)"
-BEGIN_SETTINGS = re.compile(rb"set local lock_timeout = \d+; set local vow\.nonce = '\d+'")
+BEGIN_SETTINGS = re.compile(rb"set local lock_timeout = \d+; (set vow\.witness = '[\d/]+'; )?set local vow\.nonce = '\d+'")
 
 
 @contextlib.contextmanager
@@ -142,6 +142,27 @@ class Transactions(ConformanceTest):
                 self.assert_outcome(response, "rolled_back")
                 self.assertIn("VOW-5249", response["code"] + response["message"])
                 self.assert_outcome(run(victim, attempts=2), "committed")
+
+    @on_postgres
+    def test_commit_is_repeated_after_a_request_timeout(self, bank, initiator, _):
+        if self.sdk.listener != "http.listen":
+            self.skipTest("Thrift has no such status")
+
+        body = b'{"code": "invalid", "message": "timed out after 10000 ms while reading the request"}'
+        timeout = b"HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
+
+        def close_instead_of_commit(channel, connection, data, is_request):
+            if channel != "coordinator" or not is_request or not re.match(rb"POST /v1/\S*/commit ", data):
+                return data
+
+            initiator.network.filter = None
+            connection.sendall(timeout)
+            raise ConnectionAbortedError
+
+        initiator.network.filter = close_instead_of_commit
+        transfer = bank.transfer("xa")
+        self.assert_outcome(transfer.run(transfer.work(), attempts=1), "committed")
+        self.assertIsNone(initiator.network.filter)
 
     @on_each_database
     def test_work_that_rolls_back_by_itself_is_not_committed(self, bank, *_):

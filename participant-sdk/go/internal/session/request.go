@@ -103,7 +103,9 @@ func readResponse(endpoint string, in *http.Response, response any) error {
 	if in.StatusCode != http.StatusOK {
 		failure := new(APIError)
 		err := json.Unmarshal(body, failure)
-		if err == nil && failure.Code != "" {
+
+		// A node sends 408 when it closes an unused connection, perhaps while this request is on its way.
+		if err == nil && failure.Code != "" && in.StatusCode != http.StatusRequestTimeout {
 			return failure
 		}
 		return fmt.Errorf("%s responded with %s", endpoint, in.Status)

@@ -200,8 +200,12 @@ def _read_reply(connection: socket.socket) -> tuple[Reply, bool]:
     """Returns the reply, and whether the connection stays open."""
     head, content = _read_message(connection)
 
+    status = head[9:12]  # follows "HTTP/1.1 "
+    if status == b"408":  # says nothing about the request's content
+        raise TimeoutError("the node did not receive the request in time")
+
     body = json.loads(content.decode(errors="replace"))
-    succeeded = head[9:12] == b"200"  # the status follows "HTTP/1.1 "
+    succeeded = status == b"200"
     if not isinstance(body, dict) or not (succeeded or isinstance(body.get("code"), str)):
         raise ValueError(f"unexpected response {head[:40]!r}")
 

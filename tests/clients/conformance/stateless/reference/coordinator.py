@@ -26,7 +26,7 @@ def _interpret(status, body):
         rejection = {"verdict": "overloaded", "code": "VOW-3003", "retryable": True, "remedy": "retry later"}
     elif status in (401, 403):
         rejection = {"verdict": "denied", "code": "VOW-5046", "retryable": False, "remedy": "fix the client's grant"}
-    elif 400 <= status < 500 and status != 421:
+    elif 400 <= status < 500 and status not in (408, 421):
         rejection = {"verdict": "invalid", "code": "VOW-3004", "retryable": False, "remedy": "correct the request"}
     else:
         return None
