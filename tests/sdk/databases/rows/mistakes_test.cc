@@ -8,6 +8,8 @@
 #include "tests/sdk/databases/rows/databases.h"
 #include "tests/sdk/support/error_text.h"
 
+#include "vow/service.h"
+
 namespace vow::sdk {
 namespace {
 
