@@ -165,8 +165,15 @@ std::pair<std::ptrdiff_t, std::uint64_t> HoldService::turn_of(const Request& req
 
 void HoldService::reject_overdue() {
   reject_waiting([this](const Request& request) -> std::optional<Error> {
-    if (now_ms() < request.deadline_ms && !request.done.is_cancelled()) return std::nullopt;
-    return timeout_error(request);
+    if (now_ms() >= request.deadline_ms) return timeout_error(request);
+    if (!request.done.is_cancelled()) return std::nullopt;
+
+    // A client that has cancelled the call reads no response, so this one is for a node that has cancelled it.
+    return Error{
+        Code::overloaded,
+        "the hold would have to wait, and the node has no capacity for waiting calls (budget.calls); "
+        "retry later",
+        {}};
   });
 }
 

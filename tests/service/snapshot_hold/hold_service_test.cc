@@ -287,6 +287,15 @@ TEST_F(HoldTest, LimitsTheWaitingRequestsAndDropsCancelledOnes) {
   EXPECT_EQ(coordinator().leader_state()->ledger().usage(Limit::holds).used, 0u);
 }
 
+TEST_F(HoldTest, CancelledWaitDoesNotBlameAnEarlierCommit) {
+  (void)commit_on("a");
+  const auto waiting = acquire({"a"});
+
+  cancel_calls();
+  EXPECT_EQ(waiting.error().code, Code::overloaded);
+  EXPECT_THAT(waiting.error().message, mentions("budget.calls"));
+}
+
 TEST_F(HoldTest, RejectsUnknownResources) {
   const HoldSpec strict{.allow_unknown = false};
   EXPECT_EQ(acquire({}).error().code, Code::invalid);

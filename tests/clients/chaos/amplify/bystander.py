@@ -5,6 +5,7 @@ import itertools
 import math
 import statistics
 import threading
+import time
 
 from chaos.amplify.connections import ThriftConnection, outcome_of
 from chaos.amplify.participants import serve_commands
@@ -102,14 +103,23 @@ class Bystander:
         failures = []
         for _ in range(HOLD_ATTEMPTS):
             connection = self._connection
-            response = await connection.call("acquire_hold", resources=list(RESOURCES), allow_unknown=True,
-                                             limit_ms=self._hold_limit_ms, wait_ms=HOLD_WAIT_MS)
+            response = await self._acquire_hold(connection)
             if "hold" in response:
                 response = await connection.call("release_hold", hold=response["hold"])
             if response.get("intact"):
                 return "committed"
             failures.append(response)
         raise AssertionError(f"cannot take a snapshot: {failures}")
+
+    async def _acquire_hold(self, connection):
+        """Without TLS, repeats the request while the node has no capacity for waiting calls, as `_commit` does."""
+        deadline = time.monotonic() + HOLD_WAIT_MS / 1000
+        while True:
+            response = await connection.call("acquire_hold", resources=list(RESOURCES), allow_unknown=True,
+                                             limit_ms=self._hold_limit_ms, wait_ms=HOLD_WAIT_MS)
+            if self._tls or "budget.calls" not in response.get("message", "") or time.monotonic() > deadline:
+                return response
+            await asyncio.sleep(0.05)
 
     async def _open_lease(self):
         response = await self._connection.call("open_lease", process=BYSTANDER, ttl_ms=LEASE_TTL_MS)
