@@ -289,6 +289,7 @@ TEST_F(HoldTest, LimitsTheWaitingRequestsAndDropsCancelledOnes) {
 
 TEST_F(HoldTest, CancelledWaitDoesNotBlameAnEarlierCommit) {
   (void)commit_on("a");
+  call_from("reporter");
   const auto waiting = acquire({"a"});
 
   cancel_calls();
