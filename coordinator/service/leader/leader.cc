@@ -90,9 +90,11 @@ void Leader::on_applied(const machine::Command& command, machine::Effect effect)
 bool Leader::pump() {
   context_.proposals.submit_waiting();
   transactions_.resume_batch();
+  transactions_.end_overdue_waits();
   registered_.resume_batch();
   registered_.resume_requests();
   registered_.expire_waits();
+  registered_.end_overdue_waits();
   registered_.phase_two().send_ready();
   sagas_.resume_batch();
 

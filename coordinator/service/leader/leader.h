@@ -83,6 +83,7 @@ class Leader {
   // Returns true if work remains for another loop iteration.
   [[nodiscard]] bool has_more() const {
     return transactions_.is_resuming() || registered_.is_resuming() || sagas_.is_resuming() ||
+           transactions_.has_overdue_waits() || registered_.has_overdue_waits() ||
            registered_.phase_two().has_ready() || delivery().has_more() ||
            (!holds_.is_idle() && holds_.has_more());
   }

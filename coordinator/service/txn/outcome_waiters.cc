@@ -28,7 +28,7 @@ void OutcomeWaiters::add(const txn::Xid& xid, Until until, std::optional<std::ui
   if (std::cmp_less(std::ranges::count_if(list, is_own), max_per_transaction)) {
     list.push_back(std::move(waiter));
     ++size_;
-    ++added_since_tick_;
+    ++added_since_batch_;
     return;
   }
 
@@ -71,33 +71,42 @@ void OutcomeWaiters::on_outcome(const txn::OutcomeEvent& event) {
   for (const OutcomeCallback& done : callbacks) done(event.response);
 }
 
+bool OutcomeWaiters::is_overdue(const Waiter& waiter) const {
+  return waiter.expires_ms <= tick_ms_ || waiter.done.is_cancelled();
+}
+
 void OutcomeWaiters::tick(std::uint64_t now_ms) {
-  // Waits must be able to end faster than they begin, or abandoned ones would fill the call budget.
-  const std::size_t max_ended = max_waits_ended_per_tick + added_since_tick_;
-  added_since_tick_ = 0;
-  if (size_ == 0) return;
+  tick_ms_ = now_ms;
+  if (size_ == 0 || has_overdue()) return;
 
-  const auto is_over = [&](const Waiter& waiter) {
-    return waiter.expires_ms <= now_ms || waiter.done.is_cancelled();
-  };
-  std::vector<txn::Xid> due;
-  std::size_t ended = 0;
-  waiters_.for_each([&](const txn::Xid& xid, const WaiterList& list) {
-    if (ended >= max_ended) return;
-    const auto count = static_cast<std::size_t>(std::ranges::count_if(list.waiters, is_over));
-    if (count > 0) due.push_back(xid);
-    ended += count;
+  waiters_.for_each([this](const txn::Xid& xid, const WaiterList& list) {
+    if (std::ranges::any_of(list.waiters, std::bind_front(&OutcomeWaiters::is_overdue, this)))
+      overdue_.push_back(xid);
   });
+}
 
-  for (const txn::Xid& xid : due) {
+void OutcomeWaiters::end_overdue() {
+  // Waits must be able to end faster than they begin, or abandoned ones would fill the call budget.
+  const std::size_t max_cost = batch_size + std::exchange(added_since_batch_, 0);
+
+  for (std::size_t cost = 0; cost < max_cost && has_overdue();) {
+    const txn::Xid xid = overdue_.front();
+    overdue_.pop_front();
+
+    // The outcome may have arrived since the tick.
+    const auto callbacks = take(xid, std::bind_front(&OutcomeWaiters::is_overdue, this));
+    cost += std::max<std::size_t>(callbacks.size(), 1);
+    if (callbacks.empty()) continue;
+
     const txn::Response response = on_timeout_(xid);
-    for (const OutcomeCallback& done : take(xid, is_over)) done(response);
+    for (const OutcomeCallback& done : callbacks) done(response);
   }
 }
 
 void OutcomeWaiters::shutdown(const Lookup& lookup) {
   const auto all = std::exchange(waiters_, {});
   size_ = 0;
+  overdue_.clear();
   all.for_each([&](const txn::Xid& xid, const WaiterList& list) {
     const txn::Response response = lookup(xid);
     for (const Waiter& waiter : list.waiters) waiter.done(response);

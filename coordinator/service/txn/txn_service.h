@@ -82,6 +82,8 @@ class TxnService {
   // Scans a batch of the decisions of earlier terms and resumes the unfinished ones.
   void resume_batch();
   [[nodiscard]] bool is_resuming() const { return resume_slot_ < leader_.machine.decisions().slots(); }
+  void end_overdue_waits() { waiters_.end_overdue(); }
+  [[nodiscard]] bool has_overdue_waits() const { return waiters_.has_overdue(); }
   // Executes the table's output. Returns the transactions that all participants have now committed.
   std::vector<txn::Xid> process_output();
   [[nodiscard]] bool has_output() const { return table_.has_output(); }

@@ -25,6 +25,11 @@ class WaitersTest : public ::testing::Test {
       waiters.add(other, OutcomeWaiters::Until::committed, until_ms, [](const txn::Response&) {});
     }
   }
+  // Runs a loop iteration with a tick.
+  void tick(std::uint64_t now_ms) {
+    waiters.tick(now_ms);
+    waiters.end_overdue();
+  }
   void settle(Verdict verdict, bool finished, std::uint32_t unfinished = 0) {
     waiters.on_outcome({xid, {verdict, txn::Reason::none, unfinished}, finished, {}});
   }
@@ -71,9 +76,9 @@ TEST_F(WaitersTest, RollbackWaiterWaitsForBranches) {
 TEST_F(WaitersTest, TimesOut) {
   wait(OutcomeWaiters::Until::committed, 1'000);
   wait(OutcomeWaiters::Until::committed, 2'000);
-  waiters.tick(999);
+  tick(999);
   EXPECT_TRUE(responses.empty());
-  waiters.tick(1'100);
+  tick(1'100);
   EXPECT_EQ(verdicts(), std::vector{Verdict::pending});
   EXPECT_EQ(waiters.size(), 1u);
 }
@@ -106,28 +111,42 @@ TEST_F(WaitersTest, PrincipalCannotEndWaitOfAnother) {
   EXPECT_EQ(verdicts(), std::vector{Verdict::committed});
 }
 
-TEST_F(WaitersTest, SpreadsManyTimeoutsOverTicks) {
-  wait_for_many(3 * max_waits_ended_per_tick, 1'000);
-  waiters.tick(0);
+TEST_F(WaitersTest, SpreadsManyTimeoutsOverIterations) {
+  wait_for_many(3 * OutcomeWaiters::batch_size, 1'000);
+  tick(0);
 
-  for (const std::size_t ticks_left : {2, 1, 0}) {
-    waiters.tick(1'000);
-    EXPECT_EQ(waiters.size(), ticks_left * max_waits_ended_per_tick);
+  waiters.tick(1'000);
+  for (const std::size_t batches_left : {2, 1, 0}) {
+    ASSERT_TRUE(waiters.has_overdue());
+    waiters.end_overdue();
+    EXPECT_EQ(waiters.size(), batches_left * OutcomeWaiters::batch_size);
   }
+  EXPECT_FALSE(waiters.has_overdue());
 }
 
 TEST_F(WaitersTest, EndsWaitsAsFastAsTheyBegin) {
-  wait_for_many(3 * max_waits_ended_per_tick, 1'000);
-  waiters.tick(1'000);
+  wait_for_many(3 * OutcomeWaiters::batch_size, 1'000);
+  tick(1'000);
   EXPECT_EQ(waiters.size(), 0u);
+}
+
+TEST_F(WaitersTest, OverdueWaitDoesNotEndALaterOne) {
+  wait(OutcomeWaiters::Until::decided, 1'000);
+  waiters.tick(1'000);
+  settle(Verdict::committed, false);
+  wait(OutcomeWaiters::Until::finished, 2'000);
+
+  waiters.end_overdue();
+  EXPECT_EQ(verdicts(), std::vector{Verdict::committed});
+  EXPECT_EQ(waiters.size(), 1u);
 }
 
 TEST_F(WaitersTest, EachWaiterHasOwnDeadline) {
   for (const std::uint64_t until_ms : {3'000, 1'000, 2'000}) wait(OutcomeWaiters::Until::committed, until_ms);
   for (const std::size_t count : {1, 2, 3}) {
-    waiters.tick(count * 1'000 - 1);
+    tick(count * 1'000 - 1);
     EXPECT_EQ(responses.size(), count - 1);
-    waiters.tick(count * 1'000 + 50);
+    tick(count * 1'000 + 50);
     EXPECT_EQ(responses.size(), count);
   }
 }
@@ -146,7 +165,7 @@ TEST_F(WaitersTest, ShutdownCompletesAllWaiters) {
   wait(OutcomeWaiters::Until::finished, 5'000);
   waiters.shutdown([](const txn::Xid&) { return txn::Response{Verdict::unknown}; });
   EXPECT_EQ(verdicts(), (std::vector{Verdict::unknown, Verdict::unknown}));
-  waiters.tick(10'000);
+  tick(10'000);
   EXPECT_EQ(responses.size(), 2u);
 }
 
