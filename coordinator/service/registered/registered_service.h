@@ -61,11 +61,11 @@ class RegisteredService final : public RegisteredApi {
   void resume_requests();
   // Ends the lock waits that have expired. They are as short as a tick, so every loop iteration calls it.
   void expire_waits();
+  // Returns the time until one of these two functions has work, if a request is waiting.
+  [[nodiscard]] std::optional<std::uint64_t> timer_delay_ms() const;
   // Ends a batch of the waits for outcomes that have timed out or are cancelled.
   void end_overdue_waits() { waiters_.end_overdue(); }
   [[nodiscard]] bool has_overdue_waits() const { return waiters_.has_overdue(); }
-  // Returns the time until one of these two functions has work, if a request is waiting.
-  [[nodiscard]] std::optional<std::uint64_t> timer_delay_ms() const;
   void tick();
   void shutdown();
   void check_invariants() const;
