@@ -234,6 +234,10 @@ class OnlineSchemaChange(BinlogTest):
         source = f"h=127.0.0.1,P={database.server.port},u=root,D={database.name},t=account"
         command = ["pt-online-schema-change", "--execute", "--alter=ADD COLUMN note text", "--chunk-size=2",
                    "--sleep=1.2", "--recursion-method=none", "--no-version-check", source]
+        if server_type is Mysql:
+            # The tool reads its row estimate from this format, which is no longer MySQL's default.
+            command.insert(1, "--set-vars=explain_format=TRADITIONAL")
+
         count_triggers = "SELECT COUNT(*) FROM information_schema.triggers WHERE trigger_schema = DATABASE()"
         stop = threading.Event()
         with ThreadPoolExecutor(self.WORKERS) as pool:
