@@ -108,7 +108,8 @@ class Batch:
         self._attacker, self._interface, self._kinds = attacker, attacker.interface, attacker.kinds
         self._seed, self._number = f"{seed} {number}", number
         self._chooser = random.Random(self._seed)
-        self._id_fields = {kind.id_field for kind in self._kinds.values()}
+        # Clients choose the names of resources, and the attacker finishes the branches of only the generated ones.
+        self._id_fields = {kind.id_field for kind in self._kinds.values()} - {"resource"}
         self._definition = self._worker = self._control = self._xids = None
         self._probers = {}  # connections, by principal
         self._ids = {}  # of the objects that a request refers to by default
