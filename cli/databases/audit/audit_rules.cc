@@ -1,8 +1,9 @@
 #include "cli/databases/audit/audit_rules.h"
 
-#include <algorithm>
 #include <optional>
 #include <set>
+#include <string_view>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -89,13 +90,21 @@ std::optional<Violation> check_finished(const DatabaseSnapshot& snapshot, const 
                        "`vow tx show`"};
 }
 
+// The xids and branch names of the committed records in one database.
+using CommittedBranches = std::set<std::pair<std::string_view, std::string_view>>;
+
+CommittedBranches committed_branches(const DatabaseSnapshot& snapshot) {
+  CommittedBranches branches;
+  for (const FinishedBranch& entry : snapshot.finished) {
+    if (entry.committed) branches.emplace(entry.id.xid, entry.id.branch);
+  }
+  return branches;
+}
+
 // Infers the outcome of a record whose transaction's decision was compacted.
-Outcome infer_compacted_outcome(const DatabaseSnapshot& snapshot, const FinishedBranch& branch) {
-  const bool is_committed_here = std::ranges::any_of(snapshot.finished, [&](const FinishedBranch& entry) {
-    return entry.committed && entry.id.xid == branch.id.xid && entry.id.branch == branch.id.branch;
-  });
-  if (!is_committed_here) return Outcome::unknown;
-  return branch.committed ? Outcome::committed : Outcome::rolled_back;
+Outcome infer_compacted_outcome(const CommittedBranches& committed, const FinishedBranch& branch) {
+  if (branch.committed) return Outcome::committed;
+  return committed.contains({branch.id.xid, branch.id.branch}) ? Outcome::rolled_back : Outcome::unknown;
 }
 
 CommittedXids committed_xids(const std::vector<DatabaseSnapshot>& snapshots) {
@@ -106,6 +115,15 @@ CommittedXids committed_xids(const std::vector<DatabaseSnapshot>& snapshots) {
     }
   }
   return xids;
+}
+
+// The database, and the branch or lock, that a violation concerns. The kind of a branch's violation may change
+// between passes.
+using Subject = std::tuple<std::string_view, std::string_view, std::string_view, std::uint64_t, bool>;
+
+Subject subject_of(const Violation& violation) {
+  const preparation& id = violation.id;
+  return {violation.database, id.xid, id.branch, id.nonce, violation.kind == Violation::Kind::leaked_lock};
 }
 
 // Accumulates the counts and the violations of several databases.
@@ -123,9 +141,12 @@ class AuditEvaluation {
     for (std::size_t i = 0; i < snapshot.prepared.size(); ++i) {
       add_prepared(snapshot, snapshot.prepared[i], snapshot.prepared_outcomes[i]);
     }
+
+    const CommittedBranches committed_here = committed_branches(snapshot);
     for (std::size_t i = 0; i < snapshot.finished.size(); ++i) {
-      add_finished(snapshot, snapshot.finished[i], snapshot.finished_outcomes[i]);
+      add_finished(snapshot, snapshot.finished[i], snapshot.finished_outcomes[i], committed_here);
     }
+
     for (const std::string& lock : snapshot.leaked_locks) {
       result_.violations.push_back(
           {.kind = Violation::Kind::leaked_lock,
@@ -152,11 +173,12 @@ class AuditEvaluation {
     if (violation) result_.violations.push_back(*std::move(violation));
   }
 
-  void add_finished(const DatabaseSnapshot& snapshot, const FinishedBranch& branch, Outcome outcome) {
+  void add_finished(const DatabaseSnapshot& snapshot, const FinishedBranch& branch, Outcome outcome,
+                    const CommittedBranches& committed_here) {
     // Only its own cluster knows the outcome.
     if (outcome == Outcome::wrong_cluster && branch.mode != BranchMode::onephase) return;
     if (outcome == Outcome::transaction_committed) {
-      outcome = infer_compacted_outcome(snapshot, branch);
+      outcome = infer_compacted_outcome(committed_here, branch);
       if (outcome != Outcome::unknown) ++result_.counts.compacted;
     }
 
@@ -193,10 +215,12 @@ AuditResult evaluate(const std::vector<DatabaseSnapshot>& snapshots, std::uint64
 
 std::vector<Violation> persistent_violations(const std::vector<Violation>& first,
                                              const std::vector<Violation>& second) {
+  std::set<Subject> earlier;
+  for (const Violation& violation : first) earlier.insert(subject_of(violation));
+
   std::vector<Violation> persistent;
   for (const Violation& violation : second) {
-    const auto is_same = [&](const Violation& earlier) { return violation.has_same_subject(earlier); };
-    if (std::ranges::any_of(first, is_same)) persistent.push_back(violation);
+    if (earlier.contains(subject_of(violation))) persistent.push_back(violation);
   }
   return persistent;
 }

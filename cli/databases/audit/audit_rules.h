@@ -49,12 +49,6 @@ struct Violation {
   preparation id;  // empty for a leaked lock
   std::string message;
   std::string remedy;
-
-  // Returns true if both concern the same branch or lock, even if the kind changed between passes.
-  [[nodiscard]] bool has_same_subject(const Violation& other) const {
-    return database == other.database && id == other.id &&
-           (kind == Kind::leaked_lock) == (other.kind == Kind::leaked_lock);
-  }
 };
 [[nodiscard]] std::string error_code(Violation::Kind kind);
 
