@@ -28,12 +28,12 @@ std::string url_encoded(const std::string& text) {
 
 // Returns the error in a response, unless the response is not Vow's (a proxy's, say) or has an unknown code.
 std::optional<wire::Error> parse_error_response(const std::string& body) {
-  const json::Object object = parse_json(body);
-  if (!object || !object->has("code")) return std::nullopt;
+  const auto object = json::Text::parse_body(body);
+  if (!object || !object->find("code")) return std::nullopt;
 
   wire::Error api_error;
   api::ValidationError parse_error;
-  const bool is_parsed = api::from_json<api::ParseMode::lenient>({}, object, api_error, parse_error);
+  const bool is_parsed = api::from_json<api::ParseMode::lenient>(*object, api_error, parse_error);
   if (!is_parsed) return std::nullopt;
   return api_error;
 }
@@ -251,9 +251,9 @@ Result<Endpoint, std::string> Client::resolve_http(NodeAddress& address) const {
   return own_address(*cluster, &wire::MemberInfo::http, address.host);
 }
 
-std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& nodes,
-                                               const std::string& error_prefix,
-                                               const HttpRequest& request) const {
+std::pair<std::string, Endpoint> Client::send(const std::vector<Endpoint>& nodes,
+                                              const std::string& error_prefix,
+                                              const HttpRequest& request) const {
   std::deque<Endpoint> pending(nodes.begin(), nodes.end());
   auto endpoint = nodes.empty() ? endpoints_.begin() : endpoints_.end();
   std::vector<std::pair<Endpoint, std::string>> unreachable;
@@ -285,11 +285,7 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
       continue;
     }
 
-    if (response->status >= 200 && response->status < 300) {
-      if (const json::Object object = parse_json(response->body)) return {object, node};
-      throw CommandFailed({error_prefix, url(node), "the response is not a JSON object",
-                           "Check that this is the HTTP address of a Vow node.", "VOW-4004"});
-    }
+    if (response->status >= 200 && response->status < 300) return {response->body, node};
 
     // A node's errors are JSON, except the one with which a TLS port rejects plain HTTP.
     if (response->status == 400 && !options_.credentials.tls && !parse_json(response->body)) {

@@ -94,10 +94,15 @@ class Client {
                              std::string member = {}) const {
     HttpRequest encoded = encode(api_call.method, api::to_json(request), api::to_json(Request()));
     encoded.member = std::move(member);
-    const auto [object, node] = send(nodes, error_prefix, encoded);
-    Reply<Response> reply{{}, object, node};
+    const auto [body, node] = send(nodes, error_prefix, encoded);
+
+    Reply<Response> reply{{}, parse_json(body), node};
+    if (!reply.json) {
+      throw CommandFailed({error_prefix, url(node), "the response is not a JSON object",
+                           "Check that this is the HTTP address of a Vow node.", "VOW-4004"});
+    }
     if (api::ValidationError parse_error;
-        !api::from_json<api::ParseMode::lenient>({}, object, reply.body, parse_error)) {
+        !api::from_json<api::ParseMode::lenient>(*json::Text::parse_body(body), reply.body, parse_error)) {
       throw CommandFailed({error_prefix, to_string(node), parse_error.text(),
                            "Check that this binary and the server have compatible versions.", "VOW-4004"});
     }
@@ -130,9 +135,10 @@ class Client {
                                           const std::string& defaults);
   [[nodiscard]] Result<HttpResponse, NoResponse> exchange(const Endpoint& node, const HttpRequest& request,
                                                           std::chrono::milliseconds timeout) const;
-  [[nodiscard]] std::pair<json::Object, Endpoint> send(const std::vector<Endpoint>& nodes,
-                                                       const std::string& error_prefix,
-                                                       const HttpRequest& request) const;
+  // Returns the body of a successful response, and its node.
+  [[nodiscard]] std::pair<std::string, Endpoint> send(const std::vector<Endpoint>& nodes,
+                                                      const std::string& error_prefix,
+                                                      const HttpRequest& request) const;
   [[nodiscard]] std::string url(const Endpoint& node) const;
   // Determines the protocol of a `host:port` without a scheme. It stays unspecified if the node is
   // unreachable.

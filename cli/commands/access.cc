@@ -151,10 +151,11 @@ Result<wire::SetGrantRequest, std::string> parse_declared_grant(const std::strin
       return Failure{fmt::format("expected roles, serves or uses, got {}", name)};
   }
   fields->set("principal", principal);
+  const std::string text = json::print(fields);
 
   wire::SetGrantRequest request;
   api::ValidationError error;
-  if (!api::from_json({}, fields, request, error)) return Failure{error.text()};
+  if (!api::from_json(*json::Text::parse_body(text), request, error)) return Failure{error.text()};
   if (!api::is_within_limits({}, request, error)) return Failure{error.text()};
   return request;
 }

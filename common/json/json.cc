@@ -22,10 +22,9 @@ std::optional<Integer> to_integer(std::string_view text) {
 
 struct Converter {
   int object_options = 0;
-  std::size_t max_children = any_size;
   std::string error{};
 
-  Value convert(const Text& text, std::size_t levels) {
+  Value convert(const Text& text) {
     if (text.type() == Text::Type::null) return {};
     if (text.type() == Text::Type::boolean) return text.view() == "true";
     if (text.type() == Text::Type::string) return text.to_string();
@@ -33,15 +32,11 @@ struct Converter {
       if (const auto number = to_integer<Poco::Int64>(text.view())) return *number;
       if (const auto number = to_integer<Poco::UInt64>(text.view())) return *number;
     }
-    if (text.type() == Text::Type::number || levels == 0) return Raw{text.compact()};
-    if (max_children != any_size && text.child_count() > max_children) {
-      error = fmt::format("{} elements, which exceeds the limit of {}", text.child_count(), max_children);
-      return {};
-    }
+    if (text.type() == Text::Type::number) return Raw{text.compact()};
 
     if (text.type() == Text::Type::array) {
       Array array = new Poco::JSON::Array;
-      for (const Text& element : text.elements()) array->add(convert(element, levels - 1));
+      for (const Text& element : text.elements()) array->add(convert(element));
       return array;
     }
 
@@ -49,46 +44,26 @@ struct Converter {
     for (const auto& [name, member] : text.members()) {
       // Another parser might keep either value of a duplicate key.
       if (object->has(name)) error = fmt::format("duplicate field {}", vow::quoted(name));
-      object->set(name, convert(member, levels - 1));
+      object->set(name, convert(member));
     }
     return object;
   }
 };
 
-Result<void, std::string> parse_levels(std::string_view source, std::size_t levels, std::size_t max_children,
-                                       Value& to) {
-  const auto text = Text::parse(source, max_document_depth);
-  if (!text) return Failure{text.error()};
-
-  Converter converter{.max_children = max_children};
-  to = converter.convert(*text, levels);
-  if (!converter.error.empty()) return Failure{converter.error};
-  return {};
-}
-
 }  // namespace
 
-Result<Object, std::string> parse_object(std::string_view text, std::size_t levels,
-                                         std::size_t max_children) {
-  if (text.find_first_not_of(" \t\r\n") == std::string_view::npos) return Object(new Poco::JSON::Object);
+Result<Object, std::string> parse_object(std::string_view text) {
+  const auto body = Text::parse_body(text);
+  if (!body) return Failure{body.error()};
 
-  Value value;
-  if (const auto parsed = parse_levels(text, levels, max_children, value); !parsed) {
-    return Failure{"the body is not a valid JSON object: " + parsed.error()};
-  }
-  if (value.type() == typeid(Object)) return value.extract<Object>();
-  return Failure{std::string("the body is JSON, but not an object: expected {\"field\": value, …}")};
-}
-
-Result<void, std::string> expand(const Value& from, Value& to, std::size_t max_children) {
-  if (from.type() == typeid(Raw))
-    return parse_levels(from.extract<Raw>().text, /*levels=*/1, max_children, to);
-  to = from;
-  return {};
+  Converter converter;
+  const Value value = converter.convert(*body);
+  if (!converter.error.empty()) return Failure{converter.error};
+  return value.extract<Object>();
 }
 
 Value to_ordered_value(const Text& text) {
-  return Converter{.object_options = Poco::JSON_PRESERVE_KEY_ORDER}.convert(text, max_document_depth);
+  return Converter{.object_options = Poco::JSON_PRESERVE_KEY_ORDER}.convert(text);
 }
 
 std::string print(const Value& value) {

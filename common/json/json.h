@@ -1,8 +1,7 @@
-// Strict parsing of untrusted JSON into POCO's values, and serialization. text.h handles JSON without
+// Strict parsing of JSON into POCO's values, and serialization. text.h handles JSON without
 // converting it.
 #pragma once
 
-#include <cstddef>
 #include <cstdlib>
 #include <string>
 #include <string_view>
@@ -18,8 +17,7 @@
 
 namespace vow::json {
 
-// Compact JSON inside a Value, which is printed as it is: a number that is not a 64-bit integer, or an array
-// or an object that has not been expanded.
+// A number inside a Value that is not a 64-bit integer. It is printed as it is.
 struct Raw {
   std::string text;
 };
@@ -50,20 +48,9 @@ using Value = Poco::Dynamic::Var;
 using Object = Poco::JSON::Object::Ptr;
 using Array = Poco::JSON::Array::Ptr;
 
-// Allows for a value of `max_text_depth` inside a request or a response.
-inline constexpr std::size_t max_document_depth = max_text_depth + 16;
-
-inline constexpr std::size_t any_size = ~std::size_t{0};
-
-// Parses a JSON object, or returns an error message. Blank input is an empty object. Arrays and objects below
-// `levels` stay Raw. Duplicate keys are rejected in the other objects. A converted value takes about a
-// hundred bytes, so an array or object with more than `max_children` is rejected before it is converted.
-[[nodiscard]] Result<Object, std::string> parse_object(std::string_view text,
-                                                       std::size_t levels = max_document_depth,
-                                                       std::size_t max_children = any_size);
-// Converts one more level of a Raw array or object, and copies other values. Fails as parse_object() does.
-[[nodiscard]] Result<void, std::string> expand(const Value& from, Value& to,
-                                               std::size_t max_children = any_size);
+// Converts a JSON object without duplicate keys, or returns an error message. Blank input is an empty object. A
+// converted value takes about a hundred bytes.
+[[nodiscard]] Result<Object, std::string> parse_object(std::string_view text);
 // Converts a trusted value, and keeps the order of its members. The time is quadratic in their number.
 [[nodiscard]] Value to_ordered_value(const Text& text);
 

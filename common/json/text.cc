@@ -275,6 +275,16 @@ Result<Text, std::string> Text::parse(std::string_view text, std::size_t max_dep
   return Text(text.substr(start, end - start));
 }
 
+Result<Text, std::string> Text::parse_body(std::string_view text) {
+  if (skip_space(text, 0) == text.size()) return Text("{}");
+
+  const auto body = parse(text, max_document_depth);
+  if (!body) return Failure{"the body is not a valid JSON object: " + body.error()};
+  if (body->type() != Type::object)
+    return Failure{std::string("the body is JSON, but not an object: expected {\"field\": value, …}")};
+  return *body;
+}
+
 Text::Type Text::type() const {
   switch (text_.front()) {
     case 'n':
@@ -338,14 +348,24 @@ void Text::for_each_child(const Visit& visit) const {
   }
 }
 
+void Text::visit_members(const std::function<void(std::string_view, const Text&)>& visit) const {
+  if (type() != Type::object) return;
+
+  for_each_child([&](const Text& name, const Text& value) {
+    const std::string_view content = name.text_.substr(1, name.text_.size() - 2);
+    if (content.find('\\') == std::string_view::npos) {
+      visit(content, value);
+    } else {
+      visit(unescape(content), value);
+    }
+  });
+}
+
 std::optional<Text> Text::find(std::string_view key) const {
   std::optional<Text> result;
   if (type() == Type::object) {
-    for_each_child([&](const Text& name, const Text& value) {
-      const std::string_view content = name.text_.substr(1, name.text_.size() - 2);
-      const bool has_escapes = content.find('\\') != std::string_view::npos;
-      const bool is_match = has_escapes ? unescape(content) == key : content == key;
-      if (is_match) result = value;
+    visit_members([&](std::string_view name, const Text& value) {
+      if (name == key) result = value;
     });
   } else if (const auto wanted = parse_number(key); wanted && type() == Type::array) {
     std::uint64_t index = 0;
@@ -359,8 +379,7 @@ std::optional<Text> Text::find(std::string_view key) const {
 
 std::vector<std::pair<std::string, Text>> Text::members() const {
   std::vector<std::pair<std::string, Text>> result;
-  if (type() != Type::object) return result;
-  for_each_child([&](const Text& name, const Text& value) { result.emplace_back(name.to_string(), value); });
+  visit_members([&](std::string_view name, const Text& value) { result.emplace_back(name, value); });
   return result;
 }
 
@@ -404,7 +423,13 @@ std::string replace_strings(std::string_view text,
 
 std::string quote(std::string_view content) {
   std::string out = "\"";
-  for (const char c : sanitize_utf8(content)) {
+  out.reserve(content.size() + 2);
+
+  const auto is_plain = [](char c) { return c >= 0x20 && c < 0x7f && c != '"' && c != '\\'; };
+  const std::string_view plain(content.begin(), std::ranges::find_if_not(content, is_plain));
+  out += plain;
+
+  for (const char c : sanitize_utf8(content.substr(plain.size()))) {
     const bool is_control = static_cast<unsigned char>(c) < 0x20 || c == 0x7f;
     if (!is_control && c != '"' && c != '\\') {
       out += c;

@@ -16,6 +16,8 @@
 namespace vow::json {
 
 inline constexpr std::size_t max_text_depth = 64;
+// Allows for a value of `max_text_depth` inside a request or a response.
+inline constexpr std::size_t max_document_depth = max_text_depth + 16;
 
 // A valid JSON value. It refers to the parsed text, which must outlive it.
 class Text {
@@ -26,6 +28,8 @@ class Text {
   // Checks `text` against RFC 8259. The error gives the line and the column.
   [[nodiscard]] static Result<Text, std::string> parse(std::string_view text,
                                                        std::size_t max_depth = max_text_depth);
+  // Parses the body of a request or a response, which must be an object. A blank body is an empty object.
+  [[nodiscard]] static Result<Text, std::string> parse_body(std::string_view text);
 
   [[nodiscard]] Type type() const;
   // Returns the value as it was written.
@@ -38,6 +42,8 @@ class Text {
   // Returns an object's member of this name, or an array's element at this decimal index. The last duplicate
   // wins.
   [[nodiscard]] std::optional<Text> find(std::string_view key) const;
+  // Passes the decoded name and the value of each member of an object to `visit`.
+  void visit_members(const std::function<void(std::string_view, const Text&)>& visit) const;
   // Each returns an empty list for a value of another type.
   [[nodiscard]] std::vector<std::pair<std::string, Text>> members() const;
   [[nodiscard]] std::vector<Text> elements() const;

@@ -12,6 +12,6 @@ vow_library(server
           peer_network.cc process_memory.cc serve.cc logging/audit_writer.cc logging/election_log.cc logging/log.cc logging/log_lines.cc
           supported_version.cc
   PRECOMPILED services
-  DEPENDS discovery service history http peers seata thrift_api storage
+  DEPENDS discovery service history http json peers seata thrift_api storage
   LINKS glog::glog)
 set_source_files_properties(supported_version.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

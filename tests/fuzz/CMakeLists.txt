@@ -2,7 +2,7 @@
 vow_library(fuzz_targets
   SOURCES call_targets.cc peer_targets.cc sample_calls.cc state_targets.cc stream_targets.cc text_targets.cc
   PRECOMPILED gtest services
-  DEPENDS config discovery history http seata seata_client sdk test_support
+  DEPENDS config discovery history http json seata seata_client sdk test_support
   LINKS GTest::gtest)
 if(VOW_OPTIMIZED)
   target_compile_options(vow_fuzz_targets PRIVATE -O0)

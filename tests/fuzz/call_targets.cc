@@ -3,6 +3,7 @@
 #include <map>
 
 #include "common/base/strings.h"
+#include "common/json/json.h"
 #include "common/net/message.h"
 #include "coordinator/api/calls/call.h"
 #include "tests/fuzz/sample_calls.h"
@@ -19,8 +20,8 @@ CallPtr parse_call(std::string_view line) {
   const std::size_t space = std::min(line.find(' '), line.size());
   const auto entry = api::all_calls().find(line.substr(0, space));
   if (entry == api::all_calls().end()) return nullptr;
-  const auto object = json::parse_object(line.substr(space));
-  return object ? entry->second.from_json(*object) : nullptr;
+  const auto object = json::Text::parse_body(line.substr(space));
+  return object ? entry->second.from_json(*object, {}) : nullptr;
 }
 
 void write_response(const api::Call& call) {

@@ -5,6 +5,7 @@
 #include <openssl/sha.h>
 
 #include "common/base/random.h"
+#include "common/json/json.h"
 #include "common/net/frame_reader.h"
 #include "coordinator/api/http/request_parser.h"
 #include "coordinator/api/http/router.h"

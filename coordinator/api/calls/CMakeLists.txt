@@ -11,5 +11,5 @@ vow_library(calls
   SOURCES ${CMAKE_CURRENT_BINARY_DIR}/openapi.cc audit_log.cc authenticator.cc authorization.cc
           call.cc cluster_view.cc handlers.cc json.cc limits.cc wire.cc
   PRECOMPILED services
-  DEPENDS service_types json txn
+  DEPENDS service_types json_text txn
   LINKS vow_thrift_client OpenSSL::Crypto)

@@ -14,9 +14,9 @@
 #include <unordered_map>
 
 #include "common/base/call_id.h"
-#include "common/json/json.h"
 #include "coordinator/api/calls/audit_log.h"
 #include "coordinator/api/calls/contract.h"
+#include "coordinator/api/calls/json.h"
 #include "coordinator/service/coordinator.h"
 #include "coordinator/service/types/call_budget.h"
 
@@ -118,7 +118,7 @@ struct Entry {
   // Throws TException on malformed input. If set_caller() is going to reject the caller, `is_denied` skips
   // the requests without decoding them.
   std::shared_ptr<Call> (*from_thrift)(Protocol& from, std::size_t message_bytes, bool is_denied);
-  std::shared_ptr<Call> (*from_json)(const json::Object& from);
+  std::shared_ptr<Call> (*from_json)(const json::Text& body, const Parameters& parameters);
 };
 // Returns the entries of all IDL methods, by name.
 [[nodiscard]] const std::unordered_map<std::string_view, Entry>& all_calls();

@@ -1,42 +1,70 @@
-// JSON conversion for any IDL struct.
+// JSON conversion for any IDL struct. Values are decoded from their text, without an intermediate tree.
 #pragma once
 
-#include "common/json/json.h"
+#include <optional>
+#include <variant>
+
+#include "common/json/text.h"
 #include "coordinator/api/calls/limits.h"
 
 namespace vow::api {
 
-// A path or query parameter, which may represent either a number or a string.
+// Path and query parameters.
+using Parameters = std::vector<std::pair<std::string, std::string>>;
+
+// The value of a parameter, which may represent either a number or a string.
 struct Unquoted {
-  std::string text;
+  std::string_view text;
 };
-
-// Each overload returns false if `from` has the wrong type.
-[[nodiscard]] bool read_value(const Field& field, const json::Value& from, bool& to);
-[[nodiscard]] bool read_value(const Field& field, const json::Value& from, std::int32_t& to);
-[[nodiscard]] bool read_value(const Field& field, const json::Value& from, std::int64_t& to);
-[[nodiscard]] bool read_value(const Field& field, const json::Value& from, std::string& to);
-// Describes a value for an "expected ..., got ..." message.
-[[nodiscard]] std::string describe_value(const json::Value& value);
-[[nodiscard]] bool has_only_known_fields(std::span<const Field> known, const json::Object& object,
-                                         ValidationError& error);
-[[nodiscard]] std::string encode_string(const Field& field, const std::string& text);
-
-// The longest list that any request may have. Requests are converted one array or object at a time, and the
-// counts in the IDL bound the resulting structs, so this limit bounds the memory of decoding.
-inline constexpr std::size_t max_request_children = 10'000;
+using Input = std::variant<json::Text, Unquoted>;
 
 // Requests are read strictly. A response may come from a newer server, so a lenient reader skips unknown
 // fields, keeps the default for an unknown enumerator, and accepts lists of any length.
 enum class ParseMode : std::uint8_t { strict, lenient };
 
-// Decodes any value that fits `to`; limits are checked separately. Pass Field() for a top-level struct.
-// Only lists and structs are expanded, so a field that holds JSON receives a json::Raw value unchanged.
+// Each overload returns false if `from` has the wrong type.
+[[nodiscard]] bool read_value(const Field& field, const Input& from, bool& to);
+[[nodiscard]] bool read_value(const Field& field, const Input& from, std::int32_t& to);
+[[nodiscard]] bool read_value(const Field& field, const Input& from, std::int64_t& to);
+[[nodiscard]] bool read_value(const Field& field, const Input& from, std::string& to);
+// Describes a value for an "expected ..., got ..." message.
+[[nodiscard]] std::string describe_value(const Input& value);
+
+// The next two functions return nullopt after setting `error`. The IDL bounds the size of their results.
+
+// Returns the elements of a list. Its length is checked first.
+[[nodiscard]] std::optional<std::vector<json::Text>> split_list(const Field& field, const Input& from,
+                                                                ParseMode mode, ValidationError& error);
+// Returns the value of each known field, if the object or the parameters have one.
+[[nodiscard]] std::optional<std::vector<std::optional<Input>>> split_object(std::span<const Field> known,
+                                                                            const Input& from,
+                                                                            const Parameters& parameters,
+                                                                            ParseMode mode,
+                                                                            ValidationError& error);
+
+template <ParseMode mode, class T>
+bool read_field(const Field& field, const Input& from, T& to, ValidationError& error);
+
+// Decodes a struct from an object and the parameters. Limits other than the length of lists are checked
+// separately.
 template <ParseMode mode = ParseMode::strict, class T>
-bool from_json(const Field& field, const json::Value& from, T& to, ValidationError& error) {
-  // The methods of `error` record the problem and return false, so `ok || error.expected(...)` yields `ok`.
-  constexpr bool is_strict = mode == ParseMode::strict;
-  [[maybe_unused]] constexpr std::size_t max_children = is_strict ? max_request_children : json::any_size;
+bool from_json(const Input& from, T& to, ValidationError& error, const Parameters& parameters = {}) {
+  const auto values = split_object(fields_of(to), from, parameters, mode, error);
+  if (!values) return false;
+
+  // The methods of `error` record the problem and return false. Its path is built while the recursion returns.
+  auto next = values->begin();
+  return fill_fields(to, [&](const Field& field, auto& member, auto mark_as_set) {
+    const std::optional<Input>& value = *next++;
+    if (!value) return !field.is_required || error.missing(field) || error.in_field(field);
+
+    mark_as_set();
+    return read_field<mode>(field, *value, member, error) || error.in_field(field);
+  });
+}
+
+template <ParseMode mode, class T>
+bool read_field(const Field& field, const Input& from, T& to, ValidationError& error) {
   if constexpr (std::is_enum_v<T>) {
     // Read an enum by name. A lenient reader keeps the default for an unknown one.
     std::string text;
@@ -46,65 +74,64 @@ bool from_json(const Field& field, const json::Value& from, T& to, ValidationErr
       to = static_cast<T>(number);
       return true;
     }
-    return (is_text && !is_strict) || error.expected(field.expected_element, describe_value(from));
+    return (is_text && mode == ParseMode::lenient) ||
+           error.expected(field.expected_element, describe_value(from));
   } else if constexpr (requires { read_value(field, from, to); }) {
     return read_value(field, from, to) || error.expected(field.expected_element, describe_value(from));
   } else if constexpr (is_list<T>) {
-    // Read a list. Its length is checked before any element is decoded.
-    json::Value expanded;
-    if (const auto result = json::expand(from, expanded, max_children); !result)
-      return error.expected(field.expected, result.error());
-    if (expanded.type() != typeid(json::Array)) return error.expected(field.expected, describe_value(from));
-    const json::Array& list = expanded.extract<json::Array>();
-    if (is_strict && list->size() > field.count)
-      return error.expected(field.expected, std::to_string(list->size()) + " elements");
-    for (const json::Value& item : *list)
-      if (!from_json<mode>(field, item, to.emplace_back(), error)) return error.in_element(to.size() - 1);
+    const auto elements = split_list(field, from, mode, error);
+    if (!elements) return false;
+
+    for (const json::Text& element : *elements) {
+      if (!read_field<mode>(field, element, to.emplace_back(), error)) return error.in_element(to.size() - 1);
+    }
     return true;
   } else {
-    // Read a struct. The path of an error is built while the recursion returns.
-    json::Value expanded;
-    if (const auto result = json::expand(from, expanded, max_children); !result)
-      return error.set(result.error());
-    if (expanded.type() != typeid(json::Object)) return error.expected("an object", describe_value(from));
-    const json::Object& object = expanded.extract<json::Object>();
-    if (is_strict && !has_only_known_fields(fields_of(to), object, error)) return false;
-    return fill_fields(to, [&](const Field& item, auto& inner, auto mark_as_set) {
-      const std::string name(item.name);
-      if (!object->has(name)) return !item.is_required || error.missing(item) || error.in_field(item);
-      mark_as_set();
-      return from_json<mode>(item, object->get(name), inner, error) || error.in_field(item);
+    return from_json<mode>(from, to, error);
+  }
+}
+
+[[nodiscard]] std::string encode_string(const Field& field, const std::string& text);
+
+template <class T>
+void append_json(std::string& out, const T& value, const Field& field) {
+  if constexpr (std::is_same_v<T, bool>) {
+    out += value ? "true" : "false";
+  } else if constexpr (std::is_enum_v<T>) {
+    const auto it = enum_names(value).find(value);
+    out += it == enum_names(value).end() ? std::to_string(value) : json::quote(it->second);
+  } else if constexpr (std::is_integral_v<T>) {
+    out += field.as_string ? json::quote(std::to_string(static_cast<std::uint64_t>(value)))
+                           : std::to_string(value);
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    out += encode_string(field, value);
+  } else if constexpr (is_list<T>) {
+    out += '[';
+    for (const auto& element : value) {
+      if (&element != &value.front()) out += ',';
+      append_json(out, element, field);
+    }
+    out += ']';
+  } else {
+    out += '{';
+    const std::size_t empty_size = out.size();
+    visit_fields(value, [&](const Field& item, const auto& member, bool is_set) {
+      if (!is_set && item.is_optional) return true;
+
+      if (out.size() > empty_size) out += ',';
+      out.append("\"").append(item.name).append("\":");
+      append_json(out, member, item);
+      return true;
     });
+    out += '}';
   }
 }
 
 template <class T>
-std::string to_json(const T& value, const Field& field = {}) {
-  std::string inner;  // elements or members
-  if constexpr (std::is_same_v<T, bool>) {
-    return value ? "true" : "false";
-  } else if constexpr (std::is_enum_v<T>) {
-    const auto it = enum_names(value).find(value);
-    return it == enum_names(value).end() ? std::to_string(value) : encode_string(field, it->second);
-  } else if constexpr (std::is_integral_v<T>) {
-    if (field.as_string) return encode_string(field, std::to_string(static_cast<std::uint64_t>(value)));
-    return std::to_string(value);
-  } else if constexpr (std::is_same_v<T, std::string>) {
-    return encode_string(field, value);
-  } else if constexpr (is_list<T>) {
-    for (const auto& item : value) inner.append(inner.empty() ? "" : ",").append(to_json(item, field));
-    return '[' + inner + ']';
-  } else {
-    visit_fields(value, [&](const Field& item, const auto& member, bool is_set) {
-      if (is_set || !item.is_optional)
-        inner.append(inner.empty() ? "\"" : ",\"")
-            .append(item.name)
-            .append("\":")
-            .append(to_json(member, item));
-      return true;
-    });
-    return '{' + inner + '}';
-  }
+std::string to_json(const T& value) {
+  std::string out;
+  append_json(out, value, Field());
+  return out;
 }
 
 }  // namespace vow::api

@@ -130,10 +130,10 @@ class TypedCall final : public Call {
     if (!is_batch) call->add_request(empty, 0, {});
     return call;
   }
-  static std::shared_ptr<Call> from_json(const json::Object& from) {
+  static std::shared_ptr<Call> from_json(const json::Text& body, const Parameters& parameters) {
     WireRequest request;
     ValidationError error;
-    api::from_json({}, from, request, error);
+    api::from_json(body, request, error, parameters);
 
     auto call = std::make_shared<TypedCall>(1);
     call->add_request(request, 0, std::move(error));

@@ -18,26 +18,27 @@ using Code = services::Error::Code;
 Result<std::shared_ptr<api::Call>, std::string> read(const RouteContext& context) {
   const api::Method& method = context.call->method;
   const bool is_get = context.request.method == "GET" || context.request.method == "HEAD";
-  auto fields = json::parse_object(context.request.body, /*levels=*/1, api::max_request_children);
-  if (!fields) return Failure{fields.error()};
+  const auto body = json::Text::parse_body(context.request.body);
+  if (!body) return Failure{body.error()};
 
-  // The parameters join the fields of the body.
   for (const auto& [name, text] : context.parameters) {
-    if ((*fields)->has(name)) return Failure{fmt::format("{}: specified more than once", vow::quoted(name))};
     const bool belongs_in_body = !is_get && method.path.find("{" + name + "}") == std::string::npos;
     if (belongs_in_body && std::ranges::count(method.request_fields, name, &api::Field::name) > 0)
       return Failure{fmt::format("{}: must be in the body, not in the query", vow::quoted(name))};
-    (*fields)->set(name, api::Unquoted{text});
   }
 
+  const auto is_given = [&](std::string_view name) {
+    return body->find(name) ||
+           std::ranges::count(context.parameters, name, &Parameters::value_type::first) > 0;
+  };
   for (const api::Field& field : method.request_fields) {
-    if (is_get && field.is_post_only && (*fields)->has(std::string(field.name))) {
+    if (is_get && field.is_post_only && is_given(field.name)) {
       return Failure{
           fmt::format("{}: may change state, so it must be in the body of a POST request", field.name)};
     }
   }
 
-  return context.call->from_json(*fields);
+  return context.call->from_json(*body, context.parameters);
 }
 
 Response timeout_response(AbortReason reason, bool is_idempotent) {

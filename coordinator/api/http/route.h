@@ -39,8 +39,7 @@ class Routes {
                                              std::function<void()> done) = 0;
 };
 
-// Path and query parameters.
-using Parameters = std::vector<std::pair<std::string, std::string>>;
+using api::Parameters;
 
 // Input of a route handler.
 struct RouteContext {

@@ -8,7 +8,6 @@
 #include <thrift/transport/TBufferTransports.h>
 
 #include "common/base/random.h"
-#include "common/json/json.h"
 #include "coordinator/api/calls/call.h"
 #include "coordinator/api/calls/json.h"
 #include "coordinator/api/calls/openapi.h"
@@ -106,7 +105,7 @@ std::string via_thrift(const char* name, const Request& request, bool on_leader 
 
 template <class Request>
 std::string via_json(const char* name, const Request& request, bool on_leader = true) {
-  return result_of(all_calls().at(name).from_json(*json::parse_object(to_json(request))), on_leader);
+  return result_of(all_calls().at(name).from_json(*json::Text::parse_body(to_json(request)), {}), on_leader);
 }
 
 // Generates valid, boundary and out-of-range values.
@@ -263,7 +262,7 @@ TEST(Calls, FollowerIgnoresReportsAndSessionClose) {
   report.action = wire::Action::commit;
   for (const auto& [name, request] : {std::pair("report", to_json(reports)),
                                       std::pair("close_session", to_json(wire::CloseSessionRequest()))}) {
-    const auto call = all_calls().at(name).from_json(*json::parse_object(request));
+    const auto call = all_calls().at(name).from_json(*json::Text::parse_body(request), {});
     ASSERT_FALSE(call->is_complete()) << (call->error() ? call->error()->message : "done");
     call->execute(follower, [] {});
     EXPECT_EQ(call->error(), nullptr) << call->error()->message;

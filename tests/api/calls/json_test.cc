@@ -9,7 +9,7 @@ template <class T>
 T read(const std::string& text) {
   T value;
   ValidationError error;
-  EXPECT_TRUE(from_json({}, *json::parse_object(text), value, error)) << error.text();
+  EXPECT_TRUE(from_json(*json::Text::parse_body(text), value, error)) << error.text();
   return value;
 }
 
@@ -17,7 +17,7 @@ template <class T>
 std::string validation_error(const std::string& text) {
   T value;
   ValidationError error;
-  (void)(from_json({}, *json::parse_object(text), value, error) && is_within_limits({}, value, error));
+  (void)(from_json(*json::Text::parse_body(text), value, error) && is_within_limits({}, value, error));
   return error.text();
 }
 
@@ -33,17 +33,15 @@ TEST(Json, RoundTripsNestedStructs) {
 }
 
 TEST(Json, RejectsLongListBeforeConvertingIt) {
-  std::string zeros = "0";
-  for (std::size_t i = 0; i < max_request_children; ++i) zeros += ",0";
-  const auto body = json::parse_object(R"({"xid": "x", "preparations": [)" + zeros + "]}", 1);
+  const auto error_for = [](int count) {
+    std::string zeros = "0";
+    for (int i = 1; i < count; ++i) zeros += ",0";
+    return validation_error<wire::CommitRequest>(R"({"xid":")" + std::string(40, '0') +
+                                                 R"(","preparations":[)" + zeros + "]}");
+  };
 
-  wire::CommitRequest request;
-  ValidationError error;
-  EXPECT_FALSE(from_json({}, *body, request, error));
-  EXPECT_EQ(error.text(),
-            "preparations: expected a list of at most 10000 elements, got 10001 elements, which exceeds the "
-            "limit of 10000");
-  EXPECT_FALSE(json::parse_object(R"({"a": 1, "b": 2})", 1, /*max_children=*/1).ok());
+  EXPECT_EQ(error_for(10'000), "preparations[0]: expected an object, got 0");
+  EXPECT_EQ(error_for(10'001), "preparations: expected a list of at most 10000 elements, got 10001 elements");
 }
 
 TEST(Json, OmitsUnsetOptionalFields) {
@@ -68,22 +66,22 @@ TEST(Json, EncodesLargeNumbersAsStrings) {
 TEST(Json, PassesValuesThroughUnchanged) {
   const std::string value =
       R"({"z":1.000000000000000001,"a":[18446744073709551616,-0,1E400,"\u00e4"],"z":null})";
-  wire::CommitRequest request;
-  ValidationError error;
-  const auto body =
-      json::parse_object(R"({"xid":"x","preparations":[],"sagas":[{"saga":"s","input": )" + value + "}]}", 1);
-  ASSERT_TRUE(from_json({}, *body, request, error)) << error.text();
+  const auto request = read<wire::CommitRequest>(
+      R"({"xid":"x","preparations":[],"sagas":[{"saga":"s","input": )" + value + "}]}");
   EXPECT_EQ(request.sagas.at(0).input, value);
   EXPECT_NE(to_json(request).find(value), std::string::npos);
 }
 
+TEST(Json, RemovesUnnecessaryEscapesFromAStringValue) {
+  const auto request =
+      read<wire::CommitRequest>(R"({"xid":"x","preparations":[],"sagas":[{"saga":"s","input":"\u00e4\n"}]})");
+  EXPECT_EQ(request.sagas.at(0).input, R"("ä\n")");
+}
+
 TEST(Json, RejectsDuplicateFieldsInNestedStructs) {
-  wire::CommitRequest request;
-  ValidationError error;
-  EXPECT_FALSE(
-      from_json({}, *json::parse_object(R"({"xid":"x","preparations":[],"sagas":[{"saga":1,"saga":2}]})", 1),
-                request, error));
-  EXPECT_EQ(error.text(), R"(sagas[0]: duplicate field "saga")");
+  EXPECT_EQ(validation_error<wire::CommitRequest>(
+                R"({"xid":"x","preparations":[],"sagas":[{"saga":1,"s\u0061ga":2}]})"),
+            R"(sagas[0]: "saga": specified more than once)");
 }
 
 TEST(Json, EncodesUnknownEnumeratorAsNumber) {

@@ -145,10 +145,8 @@ TEST(Hostile, RejectsOversizedLists) {
   for (int i = 0; i < 10'001; ++i) list += std::string(i == 0 ? "" : ",") + R"({"branch":"a","nonce":1})";
   const Reply reply = server.post(transaction("/commit"), "{\"preparations\":[" + list + "]}");
   EXPECT_EQ(reply.status, 400);
-  EXPECT_EQ(
-      reply.error(),
-      "invalid: preparations: expected a list of at most 10000 elements, got 10001 elements, which exceeds "
-      "the limit of 10000");
+  EXPECT_EQ(reply.error(),
+            "invalid: preparations: expected a list of at most 10000 elements, got 10001 elements");
 }
 
 TEST(Hostile, EscapesTargetsInErrors) {

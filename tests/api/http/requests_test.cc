@@ -79,7 +79,7 @@ std::vector<InvalidCase> invalid_votes() {
        "resource: expected a name of 1 to 64 bytes without control characters, got \"" +
            std::string(60, 'x') + "…\""},
       {"twice", "POST", votes, replaced(valid_vote, "\"branch\":\"a\"", R"("branch":"a","branch":"b")"),
-       "the body is not a valid JSON object: duplicate field \"branch\""},
+       "\"branch\": specified more than once"},
       {"bad_xid", "POST", "/v1/transactions/nonsense/votes", valid_vote,
        "xid: expected a transaction ID of 40 characters from 0-9 and a-v, got "
        "\"nonsense\""},

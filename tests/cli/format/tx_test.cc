@@ -25,14 +25,13 @@ struct Fields {
 };
 
 wire::TransactionInfo make_transaction(const Fields& fields) {
-  const json::Object object =
-      parse_json(R"({"xid":"xid0","name":"","message":"","end_time_ms":0,"state":")" + fields.state +
-                 R"(","reason":")" + fields.reason + R"(","blocked_on":")" + fields.blocked_on +
-                 R"(","start_time_ms":10000,"deadline_ms":70000,"branches":[)" + fields.branches +
-                 R"(],"forced":[)" + fields.forced + "]}");
+  const std::string text = R"({"xid":"xid0","name":"","message":"","end_time_ms":0,"state":")" +
+                           fields.state + R"(","reason":")" + fields.reason + R"(","blocked_on":")" +
+                           fields.blocked_on + R"(","start_time_ms":10000,"deadline_ms":70000,"branches":[)" +
+                           fields.branches + R"(],"forced":[)" + fields.forced + "]}";
   wire::TransactionInfo parsed;
   api::ValidationError parse_error;
-  EXPECT_TRUE(api::from_json({}, object, parsed, parse_error)) << parse_error.text();
+  EXPECT_TRUE(api::from_json(*json::Text::parse_body(text), parsed, parse_error)) << parse_error.text();
   return parsed;
 }
 
