@@ -2,8 +2,6 @@
 
 #include <pthread.h>
 
-#include "common/base/scope_exit.h"
-
 namespace vow::sdk {
 
 ClientCore::ClientCore(client_options config, RunSagaStep run_saga_step)
@@ -53,13 +51,7 @@ void ClientCore::remove(const std::string& resource) {
 }
 
 void ClientCore::run_parallel(std::vector<std::function<void()>> functions) {
-  // With this many concurrent callers the CPUs are busy, and a hand-off to other threads costs more than it
-  // saves.
-  static const std::uint32_t saturation = std::max(2u, std::thread::hardware_concurrency());
-  const std::uint32_t concurrent = parallel_calls_++;
-  const ScopeExit leave([&] { --parallel_calls_; });
-
-  if (probe() == nullptr && concurrent < saturation) {
+  if (probe() == nullptr) {
     sdk::run_parallel(helpers_, std::move(functions));
     return;
   }

@@ -66,7 +66,6 @@ class ClientCore final : public Runtime, private ProbeTarget {
   LeaseKeeper leases_{clock(), options()};
   DeadlockReporter deadlocks_{*this, clusters_, resources_, phase_two_};
   std::thread shared_recovery_;
-  std::atomic<std::uint32_t> parallel_calls_{0};  // concurrent run_parallel() calls
   // If all threads are busy, the caller of run_parallel() does the work itself.
   ThreadPool helpers_{64};
   ThreadPool runs_{options().run_pool.workers};

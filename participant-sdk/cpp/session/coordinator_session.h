@@ -233,8 +233,10 @@ class CoordinatorSession {
 
     const auto state = std::make_shared<State>();  // The callback may run after this function has returned.
     const auto done = [state](rpc::CallResult<Response> result) {
-      const std::lock_guard lock(state->mutex);
-      state->result.emplace(std::move(result));
+      {
+        const std::lock_guard lock(state->mutex);
+        state->result.emplace(std::move(result));
+      }
       state->ready.notify_all();
     };
 

@@ -9,7 +9,7 @@
 #include <thread>
 #include <utility>
 
-#include <unistd.h>
+#include "participant-sdk/cpp/support/owner_process.h"
 
 namespace vow::sdk {
 
@@ -20,7 +20,7 @@ class PeriodicTask {
       : thread_(std::make_unique<std::jthread>(run, interval, std::move(task))) {}
   // Waits for a running call. The child of a fork() has no thread to join.
   ~PeriodicTask() {
-    if (owner_ != ::getpid()) (void)thread_.release();
+    if (!owner_.is_current()) (void)thread_.release();
   }
 
  private:
@@ -35,7 +35,7 @@ class PeriodicTask {
     }
   }
 
-  const ::pid_t owner_ = ::getpid();
+  const OwnerProcess owner_;
   std::unique_ptr<std::jthread> thread_;
 };
 

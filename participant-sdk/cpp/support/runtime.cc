@@ -68,7 +68,6 @@ BackoffOptions backoff_options(const retry& policy) {
 Runtime::Runtime(client_options options)
     : options_(validate_options(std::move(options))),
       credentials_(load_credentials(options_)),
-      process_(::getpid()),
       probe_(options_.probe ? options_.probe(options_.process) : nullptr),
       random_(random_seed()) {}
 
@@ -102,7 +101,7 @@ void Runtime::warn_once(const std::string& message) {
   log(log_level::warning, message);
 }
 
-bool Runtime::is_owner_process() const { return ::getpid() == process_; }
+bool Runtime::is_owner_process() const { return process_.is_current(); }
 
 void Runtime::throw_if_forked() const {
   if (!is_owner_process()) throw used_after_fork();

@@ -14,6 +14,7 @@
 #include "common/base/backoff.h"
 #include "common/rpc/credentials.h"
 #include "participant-sdk/cpp/support/clock.h"
+#include "participant-sdk/cpp/support/owner_process.h"
 
 #include "vow/client.h"
 
@@ -91,7 +92,7 @@ class Runtime {
 
   const client_options options_;
   const rpc::Credentials credentials_;
-  const int process_;
+  const OwnerProcess process_;
   const std::shared_ptr<Probe> probe_;  // null in production
   const Clock clock_{probe_.get()};
   std::atomic<bool> dead_{false};

@@ -89,9 +89,11 @@ class ParallelBatch {
   void drain() {
     for (std::size_t index = next_++; index < functions_.size(); index = next_++) {
       errors_[index] = capture_exception(functions_[index]);
-      const std::lock_guard lock(mutex_);
-      ++completed_;
-      if (completed_ == functions_.size()) changed_.notify_one();
+
+      std::unique_lock lock(mutex_);
+      const bool is_last = ++completed_ == functions_.size();
+      lock.unlock();
+      if (is_last) changed_.notify_one();
     }
   }
   void wait() {

@@ -20,7 +20,7 @@
 #include <utility>
 #include <vector>
 
-#include <unistd.h>
+#include "participant-sdk/cpp/support/owner_process.h"
 
 #include "vow/error.h"
 
@@ -132,7 +132,7 @@ class Pool {
     return last;
   }
   void recycle(std::unique_ptr<Session> session) {
-    if (owner_ != ::getpid() || !session->is_reusable()) {
+    if (!owner_.is_current() || !session->is_reusable()) {
       close(std::move(session));
       return;
     }
@@ -156,14 +156,14 @@ class Pool {
   }
   // After fork(), the child leaks the session, because closing it would end the parent's session.
   void close(std::unique_ptr<Session> session) const {
-    if (owner_ != ::getpid()) (void)session.release();
+    if (!owner_.is_current()) (void)session.release();
   }
 
   const std::size_t max_sessions_;
   const bool keeps_idle_;
   const std::function<std::unique_ptr<Session>()> open_;
   const std::function<error(std::size_t)> exhausted_error_;
-  const ::pid_t owner_ = ::getpid();
+  const sdk::OwnerProcess owner_;
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable_any slot_freed_;
   std::vector<std::unique_ptr<Session>> idle_;

@@ -26,6 +26,7 @@
 #include "participant-sdk/cpp/databases/sqlite/connection_queue.h"
 #include "participant-sdk/cpp/databases/sqlite/tables.h"
 #include "participant-sdk/cpp/databases/sqlite/write_set.h"
+#include "participant-sdk/cpp/support/owner_process.h"
 
 #include "vow/doctor.h"
 #include "vow/sqlite/options.h"
@@ -101,7 +102,7 @@ class Database {
   // Returns the database that owns `connection`, or null.
   [[nodiscard]] static const Database* find(const sqlite3* connection);
   // Returns false in a child process after fork(), which must not use the connection.
-  [[nodiscard]] bool is_owner_process() const { return ::getpid() == process_; }
+  [[nodiscard]] bool is_owner_process() const { return process_.is_current(); }
 
   // Returns true if a branch of the transaction is active.
   [[nodiscard]] bool has_branch_of(const std::string& xid) {
@@ -134,7 +135,7 @@ class Database {
 
   const std::string path_;
   const options options_;
-  const pid_t process_ = ::getpid();
+  const sdk::OwnerProcess process_;
   sqlite3* connection_ = nullptr;
   std::unique_ptr<Engine> engine_;  // wraps connection_
   Identity identity_{};
