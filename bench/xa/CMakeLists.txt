@@ -1,17 +1,21 @@
 # Transactions across real databases. The servers come from the test support libraries.
 add_library(vow_bench_accounts STATIC accounts_mysql.cc accounts_postgres.cc accounts_sqlite.cc server_cpu.cc
-  sync_counter.cc traffic.cc floor.cc called_service.cc comparison.cc two_branches.cc)
+  sync_counter.cc traffic.cc floor.cc called_service.cc comparison.cc environment.cc network.cc system_calls.cc
+  two_branches.cc)
 # This file defines send() and recv(), so it must not share a translation unit with their callers.
 set_source_files_properties(traffic.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(vow_bench_accounts PUBLIC vow_bench_processes vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite
   vow_postgres_server vow_mysql_server)
 
-foreach(name xa_pg xa_mysql xa_mariadb xa_sqlite xa_mixed failover_rows)
+foreach(name xa_pg xa_mysql xa_mariadb xa_sqlite xa_mixed xa_counts failover_rows)
   add_executable(bench_${name} ${name}.cc)
   target_link_libraries(bench_${name} PRIVATE vow_bench_accounts)
   # `./dev bench` expects all benchmarks in one directory.
   set_target_properties(bench_${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 endforeach()
+
+add_test(NAME xa_counts COMMAND bench_xa_counts)
+set_tests_properties(xa_counts PROPERTIES LABELS slow TIMEOUT 600)
 
 # Short runs double as tests. The result is printed only after the balances have been verified. Two PostgreSQL
 # branches must take eight round trips, plus a fraction for background queries.

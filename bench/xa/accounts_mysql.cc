@@ -58,7 +58,7 @@ class BareOnMysql : public BareBranch {
 class MysqlAccounts : public Accounts {
  public:
   // An empty `mysqld` selects MariaDB.
-  MysqlAccounts(std::size_t threads, const std::string& mysqld)
+  MysqlAccounts(std::size_t threads, Network& network, const std::string& mysqld)
       : threads_(threads),
         server_(
             {.innodb_flush_log_at_trx_commit = 1,
@@ -67,7 +67,8 @@ class MysqlAccounts : public Accounts {
                            "--max-connections=" + std::to_string(4 * threads + 50)},
              .data = testing::TemporaryDirectory::Location::temporary_files,
              .mysqld = mysqld}) {
-    parameters_.socket = server_.socket();
+    if (network.is_direct()) parameters_.socket = server_.socket();
+    parameters_.port = network.route_to(server_.port());
     parameters_.user = "root";
     parameters_.database = server_.new_database();
     const mysql::connection connection(mysql::connect_to(parameters_)());
@@ -119,14 +120,14 @@ class MysqlAccounts : public Accounts {
 
 }  // namespace
 
-std::unique_ptr<Accounts> accounts_in_mariadb(std::size_t threads) {
-  return std::make_unique<MysqlAccounts>(threads, "");
+std::unique_ptr<Accounts> accounts_in_mariadb(std::size_t threads, Network& network) {
+  return std::make_unique<MysqlAccounts>(threads, network, "");
 }
 
-std::unique_ptr<Accounts> accounts_in_mysql(std::size_t threads) {
+std::unique_ptr<Accounts> accounts_in_mysql(std::size_t threads, Network& network) {
   const std::string mysqld = testing::MysqlServer::mysqld_from_env();
   if (mysqld.empty()) fatal("set VOW_MYSQLD to the path of a MySQL server");
-  return std::make_unique<MysqlAccounts>(threads, mysqld);
+  return std::make_unique<MysqlAccounts>(threads, network, mysqld);
 }
 
 }  // namespace vow::bench

@@ -4,11 +4,12 @@
 #include <memory>
 
 #include "bench/xa/accounts.h"
+#include "bench/xa/network.h"
 
 namespace vow::bench {
 
-[[nodiscard]] std::unique_ptr<Accounts> accounts_in_mariadb(std::size_t threads);
+[[nodiscard]] std::unique_ptr<Accounts> accounts_in_mariadb(std::size_t threads, Network& network);
 // Requires the path of the server in VOW_MYSQLD.
-[[nodiscard]] std::unique_ptr<Accounts> accounts_in_mysql(std::size_t threads);
+[[nodiscard]] std::unique_ptr<Accounts> accounts_in_mysql(std::size_t threads, Network& network);
 
 }  // namespace vow::bench

@@ -55,7 +55,7 @@ class BareOnPostgres : public BareBranch {
 
 class PostgresAccounts : public Accounts {
  public:
-  explicit PostgresAccounts(std::size_t threads)
+  PostgresAccounts(std::size_t threads, Network& network)
       : threads_(threads),
         server_({.max_prepared = static_cast<std::uint32_t>(4 * threads + 50),
                  .fsync = true,
@@ -64,7 +64,8 @@ class PostgresAccounts : public Accounts {
                                     {"shared_buffers", "256MB"},
                                     {"max_wal_size", "4GB"}},
                  .data = testing::TemporaryDirectory::Location::temporary_files}),
-        dsn_(server_.dsn(server_.new_database())) {
+        dsn_(fmt::format("{} port={}", server_.dsn(server_.new_database()),
+                         network.route_to(server_.port()))) {
     pqxx::connection connection(dsn_);
     watch_database(connection.sock(), Protocol::postgres);
     pqxx::nontransaction direct(connection);
@@ -112,8 +113,8 @@ class PostgresAccounts : public Accounts {
 
 }  // namespace
 
-std::unique_ptr<Accounts> accounts_in_postgres(std::size_t threads) {
-  return std::make_unique<PostgresAccounts>(threads);
+std::unique_ptr<Accounts> accounts_in_postgres(std::size_t threads, Network& network) {
+  return std::make_unique<PostgresAccounts>(threads, network);
 }
 
 }  // namespace vow::bench

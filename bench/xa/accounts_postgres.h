@@ -4,9 +4,10 @@
 #include <memory>
 
 #include "bench/xa/accounts.h"
+#include "bench/xa/network.h"
 
 namespace vow::bench {
 
-[[nodiscard]] std::unique_ptr<Accounts> accounts_in_postgres(std::size_t threads);
+[[nodiscard]] std::unique_ptr<Accounts> accounts_in_postgres(std::size_t threads, Network& network);
 
 }  // namespace vow::bench

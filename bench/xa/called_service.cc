@@ -25,13 +25,16 @@ struct ServiceMessage {
 // A connection to a service, and the thread that serves it.
 class ServiceConnection {
  public:
-  explicit ServiceConnection(std::function<ServiceMessage(const ServiceMessage&)> handler) {
+  ServiceConnection(const Network& network, std::function<ServiceMessage(const ServiceMessage&)> handler) {
     if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets_.data()) != 0)
       fatal("cannot create a socket");
-    server_ = std::thread([this, handler = std::move(handler)] {
+    server_ = std::thread([this, &network, handler = std::move(handler)] {
       try {
-        for (ServiceMessage request; read_from(sockets_[1], request);)
-          write_to(sockets_[1], handler(request));
+        for (ServiceMessage request; read_from(sockets_[1], request);) {
+          const ServiceMessage response = handler(request);
+          std::this_thread::sleep_for(network.round_trip());
+          write_to(sockets_[1], response);
+        }
       } catch (const std::exception& cause) {
         fatal(std::string("a service failed: ") + cause.what());
       }
@@ -64,7 +67,8 @@ class ServiceConnection {
 
 class BareBehindService final : public BareBranch {
  public:
-  explicit BareBehindService(std::unique_ptr<BareBranch> branch) : branch_(std::move(branch)) {}
+  BareBehindService(std::unique_ptr<BareBranch> branch, const Network& network)
+      : branch_(std::move(branch)), connection_(network, std::bind_front(&BareBehindService::handle, this)) {}
 
   void work(std::size_t account, int amount) override {
     connection_.send({account, amount});
@@ -92,17 +96,17 @@ class BareBehindService final : public BareBranch {
   }
 
   const std::unique_ptr<BareBranch> branch_;
-  ServiceConnection connection_{std::bind_front(&BareBehindService::handle, this)};
+  ServiceConnection connection_;
   bool is_pending_ = false;
 };
 
 class AccountsBehindService final : public Accounts {
  public:
-  AccountsBehindService(Accounts& accounts, const client_options& options)
-      : accounts_(accounts), client_(options) {}
+  AccountsBehindService(Accounts& accounts, const client_options& options, const Network& network)
+      : accounts_(accounts), network_(network), client_(options) {}
 
   std::unique_ptr<BareBranch> connect() override {
-    return std::make_unique<BareBehindService>(accounts_.connect());
+    return std::make_unique<BareBehindService>(accounts_.connect(), network_);
   }
   void serve(client&, const std::string& name) override { accounts_.serve(client_, name); }
   void leave() override { accounts_.leave(); }
@@ -128,7 +132,8 @@ class AccountsBehindService final : public Accounts {
   std::unique_ptr<ServiceConnection> acquire() {
     const std::lock_guard lock(mutex_);
     if (idle_.empty())
-      return std::make_unique<ServiceConnection>(std::bind_front(&AccountsBehindService::handle, this));
+      return std::make_unique<ServiceConnection>(network_,
+                                                 std::bind_front(&AccountsBehindService::handle, this));
 
     std::unique_ptr<ServiceConnection> connection = std::move(idle_.back());
     idle_.pop_back();
@@ -145,6 +150,7 @@ class AccountsBehindService final : public Accounts {
   }
 
   Accounts& accounts_;
+  const Network& network_;
   client client_;
   std::mutex mutex_;  // guards idle_
   std::vector<std::unique_ptr<ServiceConnection>> idle_;
@@ -152,8 +158,9 @@ class AccountsBehindService final : public Accounts {
 
 }  // namespace
 
-std::unique_ptr<Accounts> behind_service(Accounts& accounts, const client_options& options) {
-  return std::make_unique<AccountsBehindService>(accounts, options);
+std::unique_ptr<Accounts> behind_service(Accounts& accounts, const client_options& options,
+                                         const Network& network) {
+  return std::make_unique<AccountsBehindService>(accounts, options, network);
 }
 
 }  // namespace vow::bench

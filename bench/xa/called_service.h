@@ -7,10 +7,12 @@
 #include <memory>
 
 #include "bench/xa/accounts.h"
+#include "bench/xa/network.h"
 
 namespace vow::bench {
 
-// `accounts` must outlive the result.
-[[nodiscard]] std::unique_ptr<Accounts> behind_service(Accounts& accounts, const client_options& options);
+// `accounts` and `network` must outlive the result.
+[[nodiscard]] std::unique_ptr<Accounts> behind_service(Accounts& accounts, const client_options& options,
+                                                       const Network& network);
 
 }  // namespace vow::bench

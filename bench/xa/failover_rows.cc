@@ -146,8 +146,9 @@ class Trials {
 
   const std::size_t threads_;
   const std::size_t rows_;
-  const std::unique_ptr<Accounts> from_ = accounts_in_postgres(threads_);
-  const std::unique_ptr<Accounts> to_ = accounts_in_postgres(threads_);
+  Network network_;
+  const std::unique_ptr<Accounts> from_ = accounts_in_postgres(threads_, network_);
+  const std::unique_ptr<Accounts> to_ = accounts_in_postgres(threads_, network_);
   const testing::TemporaryDirectory dir_;
   ProcessCluster cluster_{dir_.path(), nodes};
   SharedState& shared_ = make_process_shared<SharedState>();

@@ -1,135 +1,17 @@
 #include "bench/xa/two_branches.h"
 
-#include <atomic>
-#include <random>
-#include <string_view>
-
 #include <fmt/format.h>
 #include <linux/magic.h>
 #include <sys/vfs.h>
 
-#include "bench/measure.h"
 #include "bench/options.h"
-#include "bench/processes.h"
-#include "bench/xa/called_service.h"
-#include "bench/xa/comparison.h"
-#include "bench/xa/floor.h"
-#include "bench/xa/traffic.h"
+#include "bench/xa/environment.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::bench {
 namespace {
 
 using std::chrono::milliseconds;
-
-constexpr std::size_t hot_accounts = 8;
-
-enum class Rows : std::uint8_t { disjoint, hot };
-// The owner of the databases.
-enum class Topology : std::uint8_t { initiator, called_services };
-
-// Both implementations of a transfer, on the same databases.
-class Environment {
- public:
-  Environment(const TwoBranchesOptions& options, Topology topology, Accounts& from, Accounts& to)
-      : threads_(options.threads),
-        transfers_(to.sum()),
-        from_(place(from, topology)),
-        to_(place(to, topology)),
-        floor_(from_, to_, options.threads, dir_.path(), options.is_floor_parallel) {
-    from_.serve(client_, "from");
-    to_.serve(client_, "to");
-  }
-
-  [[nodiscard]] Side vow_side(Rows rows) {
-    return side(rows, [this](std::size_t, std::size_t id) {
-      client_.run("transfer", [&](tx& txn) {
-        from_.work(txn, id, -1);
-        to_.work(txn, id, 1);
-      });
-    });
-  }
-  [[nodiscard]] Side floor_side(Rows rows) {
-    return side(rows, [this](std::size_t thread, std::size_t id) { floor_.transfer(thread, id); });
-  }
-
-  void finish() {
-    if (coordinator_.count_unfinished() != 0) fatal("the coordinator has unfinished decisions");
-    from_.leave();
-    to_.leave();
-    verify_transfers(from_, to_, transfers_);
-  }
-
- private:
-  [[nodiscard]] Accounts& place(Accounts& accounts, Topology topology) {
-    if (topology == Topology::initiator) return accounts;
-    return *services_.emplace_back(behind_service(accounts, client_options_));
-  }
-
-  [[nodiscard]] client_options connection_options() const {
-    watch_coordinator(coordinator_.client_port(coordinator_.leader()));
-    client_options options;
-    options.endpoints = coordinator_.endpoints();
-    options.log = [](log_level level, std::string_view message) {
-      if (level == log_level::warning || level == log_level::error) fmt::print(stderr, "{}\n", message);
-    };
-    return options;
-  }
-
-  [[nodiscard]] std::size_t account(Rows rows, std::size_t thread, std::uint64_t index) const {
-    // Each interval has new threads, so both sides draw the same sequences.
-    thread_local std::mt19937_64 generator(thread);
-    if (rows == Rows::hot) return generator() % hot_accounts;
-    const std::size_t per_thread = max_accounts / threads_;
-    return thread * per_thread + index * 7'919 % per_thread;
-  }
-
-  [[nodiscard]] Side side(Rows rows,
-                          const std::function<void(std::size_t thread, std::size_t id)>& transfer) {
-    return {.transact =
-                [this, rows, transfer](std::size_t thread, std::uint64_t index) {
-                  transfer(thread, account(rows, thread, index));
-                  ++transfers_;
-                },
-            .usage = [this] { return used(); },
-            .verify =
-                [this] {
-                  if (!from_.is_embedded()) verify_transfers(from_, to_, transfers_);
-                }};
-  }
-
-  [[nodiscard]] Usage used() {
-    const Traffic traffic = observed_traffic();
-    const double client_s = cpu_seconds();
-    const double coordinator_s = coordinator_.cpu_seconds(0);
-    const auto floor_records = static_cast<double>(floor_.log_records());
-    const double records = coordinator_.metric(0, "vow_records_applied_total").value();
-    const double votes = coordinator_.metric(0, "vow_votes_total").value();
-    const DatabaseUsage first = from_.usage();
-    const DatabaseUsage second = to_.usage();
-    return {{"database_round_trips", static_cast<double>(traffic.database_round_trips)},
-            {"database_statements",
-             static_cast<double>(traffic.postgres_statements + first.statements + second.statements)},
-            {"database_syncs", static_cast<double>(first.syncs + second.syncs)},
-            {"coordinator_round_trips", static_cast<double>(traffic.coordinator_round_trips)},
-            {"coordinator_votes", votes},
-            {"log_records", records + floor_records},
-            {"database_cpu_us", (first.cpu_s + second.cpu_s) * 1e6},
-            {"client_cpu_us", client_s * 1e6},
-            {"coordinator_cpu_us", coordinator_s * 1e6}};
-  }
-
-  const std::size_t threads_;
-  std::atomic<std::int64_t> transfers_;
-  const testing::TemporaryDirectory dir_;
-  const ProcessCluster coordinator_{dir_.path(), 1};
-  const client_options client_options_ = connection_options();
-  client client_{client_options_};
-  std::vector<std::unique_ptr<Accounts>> services_;
-  Accounts& from_;
-  Accounts& to_;
-  Floor floor_;
-};
 
 bool is_on_disk() {
   struct statfs file_system{};
@@ -183,26 +65,31 @@ std::string run_variant(Environment& environment, const Variant& variant, std::s
 }  // namespace
 
 TwoBranchesOptions TwoBranchesOptions::parse(int argc, char** argv) {
-  const Flags flags(argc, argv,
-                    {{"seconds", "60"}, {"rounds", "5"}, {"threads", "32"}, {"floor", "parallel"}});
+  const Flags flags(
+      argc, argv,
+      {{"seconds", "60"}, {"rounds", "5"}, {"threads", "32"}, {"floor", "parallel"}, {"delay-us", "0"}});
   const std::size_t threads = flags.count("threads");
   if (threads > 500) fatal("--threads must be at most 500");
   const bool is_parallel = flags.text("floor") == "parallel";
   if (!is_parallel && flags.text("floor") != "sequential") fatal("--floor must be parallel or sequential");
-  return {flags.seconds(), flags.count("rounds"), threads, is_parallel, flags.text("json")};
+
+  const std::chrono::microseconds delay(flags.text("delay-us") == "0" ? 0 : flags.count("delay-us"));
+  return {flags.seconds(), flags.count("rounds"), threads, is_parallel, flags.text("json"), Network(delay)};
 }
 
-void compare_two_branches(const std::string& name, const TwoBranchesOptions& options, Accounts& from,
+void compare_two_branches(const std::string& name, TwoBranchesOptions& options, Accounts& from,
                           Accounts& to) {
   if (!is_on_disk()) fmt::print(stderr, "syncs are not measured: set TMPDIR to a directory on disk\n");
   const auto part = [&](double share) {
     return milliseconds(static_cast<std::int64_t>(options.seconds * 1'000 * share));
   };
   std::string json =
-      fmt::format(R"({{"bench":"{}","threads":{},"rounds":{},"parallel_floor":{},"on_disk":{})", name,
-                  options.threads, options.rounds, options.is_floor_parallel, is_on_disk());
+      fmt::format(R"({{"bench":"{}","threads":{},"rounds":{},"parallel_floor":{},"on_disk":{},"delay_us":{})",
+                  name, options.threads, options.rounds, options.is_floor_parallel, is_on_disk(),
+                  options.network.round_trip().count());
   const auto run = [&](Topology topology, std::initializer_list<Variant> variants) {
-    Environment environment(options, topology, from, to);
+    Environment environment({topology, options.threads, options.is_floor_parallel}, options.network, from,
+                            to);
     for (const Variant& variant : variants) json += run_variant(environment, variant, options.rounds);
     environment.finish();
   };

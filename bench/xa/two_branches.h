@@ -1,13 +1,11 @@
 // The driver of the xa benchmarks: compares two-branch transactions through Vow with the floor (floor.h).
-//
-// Each transaction debits an account in one database, then credits the account with the same id in another. The lock
-// order is fixed, so there are no deadlocks. The coordinator is one durable node in its own process.
 #pragma once
 
 #include <memory>
 #include <string>
 
 #include "bench/xa/accounts.h"
+#include "bench/xa/network.h"
 
 namespace vow::bench {
 
@@ -17,13 +15,13 @@ struct TwoBranchesOptions {
   std::size_t threads;
   bool is_floor_parallel;
   std::string json;
+  Network network;
 
   [[nodiscard]] static TwoBranchesOptions parse(int argc, char** argv);
 };
 
 // Prints the results, ending with one line of JSON. Exits with an error if the balances do not match the number of
 // transactions, or if a transaction returned before its phase two had finished.
-void compare_two_branches(const std::string& name, const TwoBranchesOptions& options, Accounts& from,
-                          Accounts& to);
+void compare_two_branches(const std::string& name, TwoBranchesOptions& options, Accounts& from, Accounts& to);
 
 }  // namespace vow::bench

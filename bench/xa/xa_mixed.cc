@@ -5,9 +5,9 @@
 
 int main(int argc, char** argv) {
   using namespace vow::bench;
-  const auto options = TwoBranchesOptions::parse(argc, argv);
-  const auto from = accounts_in_postgres(options.threads);
-  const auto to = accounts_in_mariadb(options.threads);
+  auto options = TwoBranchesOptions::parse(argc, argv);
+  const auto from = accounts_in_postgres(options.threads, options.network);
+  const auto to = accounts_in_mariadb(options.threads, options.network);
   compare_two_branches("xa_mixed", options, *from, *to);
   return 0;
 }

@@ -5,7 +5,7 @@
 
 int main(int argc, char** argv) {
   using namespace vow::bench;
-  const auto options = TwoBranchesOptions::parse(argc, argv);
+  auto options = TwoBranchesOptions::parse(argc, argv);
   const auto from = accounts_in_sqlite();
   const auto to = accounts_in_sqlite();
   compare_two_branches("xa_sqlite", options, *from, *to);

@@ -51,6 +51,7 @@ class PostgresServer {
 
   [[nodiscard]] bool is_running() const { return postmaster_ != -1; }
   [[nodiscard]] ::pid_t process() const { return postmaster_; }
+  [[nodiscard]] std::uint16_t port() const { return port_; }
   // Return connection strings for TCP and for the Unix socket.
   [[nodiscard]] std::string dsn(const std::string& database = "postgres") const;
   [[nodiscard]] std::string socket_dsn(const std::string& database = "postgres") const;
