@@ -66,7 +66,7 @@ class Counts {
   bool is_within_limits = true;
 
  private:
-  // New connections and a busy machine can only add to a count, so the lowest one is the most exact.
+  // Keeps the lowest count, because new connections and pauses of the machine add to it.
   void add(const std::string& name, int minimum, int limit, const std::function<int()>& measure) {
     int count = measure();
     for (int attempt = 2; attempt <= max_attempts && (attempt == 2 || count > limit); ++attempt)

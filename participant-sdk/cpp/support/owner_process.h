@@ -1,4 +1,4 @@
-// Detects that an object has been inherited through fork().
+// Detects that an object has been inherited through fork(). It misses _Fork() and clone(), which run no handlers.
 #pragma once
 
 #include <atomic>
