@@ -23,10 +23,14 @@ class FollowerTxnService final : public TxnApi {
     return local_.replicated_outcome(vote.xid, vote.preparation);
   }
   void commit(CommitRequest commit, OutcomeCallback done) override {
-    // Only the leader learns when the branches finish.
     const auto decision = local_.machine().decisions().find(commit.xid);
-    const bool waits = commit.wait_finished_ms > 0 && decision && !decision->is_finished();
-    done(waits ? txn::Response{txn::Verdict::not_leader} : concluded_outcome(commit.xid));
+    if (!decision || decision->is_finished()) return done(concluded_outcome(commit.xid));
+
+    // Only the leader learns when each branch finishes.
+    if (commit.wait_finished_ms > 0) return done({txn::Verdict::not_leader});
+    txn::Response response = concluded_outcome(commit.xid);
+    response.unfinished = static_cast<std::uint32_t>(decision->branches.size());
+    done(response);
   }
   void rollback(RollbackRequest rollback, OutcomeCallback done) override {
     done(concluded_outcome(rollback.xid));

@@ -130,7 +130,7 @@ TEST_F(NodeCoordinatorTest, FollowerRedirectsWaitingCommit) {
   commit(xid);
   commit(xid, 10'000);
   ASSERT_EQ(responses.size(), 2u);
-  EXPECT_EQ(responses[0].verdict, Verdict::committed);
+  EXPECT_EQ(responses[0], (txn::Response{Verdict::committed, txn::Reason::none, /*unfinished=*/2}));
   EXPECT_EQ(responses[1].verdict, Verdict::not_leader);
 }
 
