@@ -59,10 +59,15 @@ Mailbox::Mailbox() : wakeup_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
 }
 
 void Mailbox::post(std::function<void()> task) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   if (is_closed_) return;
   tasks_.push_back(std::move(task));
-  if (tasks_.size() == 1) ::eventfd_write(wakeup_.get(), 1);
+  if (tasks_.size() > 1) return;
+
+  // Unlock first, or the woken loop would block on the mutex. From then on, the loop may be destroyed.
+  const std::shared_ptr<Mailbox> self = shared_from_this();
+  lock.unlock();
+  ::eventfd_write(wakeup_.get(), 1);
 }
 
 EventLoop::EventLoop(const std::string& thread_name)

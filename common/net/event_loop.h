@@ -42,7 +42,7 @@ class Event {
 };
 
 // The queue through which other threads reach a loop. It may outlive the loop.
-class Mailbox {
+class Mailbox : public std::enable_shared_from_this<Mailbox> {
  public:
   Mailbox();
 

@@ -151,7 +151,11 @@ func (c *Client) startPhaseTwo(cmd *wire.Command, name string) bool {
 	b := &branch{BranchID: cmd.BranchID, resource: r}
 	c.workers.Go(func() {
 		err := b.finish(c.ctx, cmd.Action, cmd.Traceparent)
-		c.cluster.Report(resultOf(cmd, err), session.NoDelay)
+		if cmd.Action == "commit" {
+			c.cluster.ReportUrgently(resultOf(cmd, err))
+		} else {
+			c.cluster.Report(resultOf(cmd, err), session.NoDelay)
+		}
 
 		// Best effort: the entry of a shared branch also expires by itself.
 		_ = c.dropShared(cmd)

@@ -15,6 +15,7 @@ import (
 
 const (
 	confirmTimeout        = 5 * time.Second
+	firstConfirmTimeout   = 100 * time.Millisecond // short, because the outcome is unknown until it ends
 	defaultOutcomeTimeout = 30 * time.Second
 	maxNameBytes          = 64
 )
@@ -137,13 +138,19 @@ func (t *transaction) commit(ctx context.Context) error {
 func (t *transaction) requestCommit(ctx context.Context, body wire.Object) error {
 	body = t.describe(ctx, body)
 
+	// Usually this saves the second request. With a branch of its own, the initiator would wait for itself.
+	var wait time.Duration
+	if len(t.branches) == 0 && len(t.remote) > 0 && !t.registered {
+		wait = firstConfirmTimeout
+	}
+
 	// Wait for the verdict even after ctx ends. Once the request may have been sent, only the coordinator can
 	// decide the outcome.
 	_, span := t.client.startSpan(ctx, "vow.decision", "")
 	outcomeTimeout := cmp.Or(t.initiator.options.OutcomeTimeout, defaultOutcomeTimeout)
 	deciding, cancel := outlive(ctx, t.deadline.Add(outcomeTimeout))
 	defer cancel()
-	v, err := t.client.cluster.Decide(deciding, t.commitRequest(body))
+	v, err := t.client.cluster.Decide(deciding, t.commitRequest(body, wait))
 	err = t.resolveOutcome(ctx, v, err)
 	span.end(t.xid, err, Committed, errs.OutcomeOf(err))
 
@@ -163,15 +170,18 @@ func (t *transaction) requestCommit(ctx context.Context, body wire.Object) error
 
 	// Commit the own branches, and wait for any others, so that the caller can read its own writes.
 	allFinished := t.execute(ctx, "commit")
-	if !allFinished || len(t.remote) > 0 || t.registered {
+	isConfirmed := wait > 0 && v.Unfinished == 0 // without a wait, a follower of 0.1.0 does not count the branches
+	if !allFinished || (len(t.remote) > 0 && !isConfirmed) || t.registered {
 		t.awaitConfirmation(ctx, body)
 	}
 	return nil
 }
 
 // commitRequest returns a request that carries the votes of a native transaction. It adds them to the body before
-// each attempt, because a vote names the current session.
-func (t *transaction) commitRequest(body wire.Object) session.Request {
+// each attempt, because a vote names the current session. The leader holds it for up to wait, until all branches are finished.
+func (t *transaction) commitRequest(body wire.Object, wait time.Duration) session.Request {
+	body.Set(wait > 0, "wait_finished_ms", wait.Milliseconds())
+
 	before := func(s *session.Session) {
 		t.startCommitting()
 		if t.registered {
@@ -186,7 +196,7 @@ func (t *transaction) commitRequest(body wire.Object) session.Request {
 		}
 		body["votes"] = votes
 	}
-	return session.Request{Path: "/v1/transactions/" + t.xid + "/commit", Body: body, Before: before}
+	return session.Request{Path: "/v1/transactions/" + t.xid + "/commit", Body: body, Wait: wait, Before: before}
 }
 
 // resolveOutcome turns the result of the commit request into that of the transaction, which is nil after a
@@ -218,12 +228,8 @@ func (t *transaction) awaitConfirmation(ctx context.Context, body wire.Object) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout+session.CallTimeout)
 	defer cancel()
 
-	body["wait_finished_ms"] = confirmTimeout.Milliseconds()
-	r := t.commitRequest(body)
-	r.Wait = confirmTimeout
-
 	t.client.cluster.FlushReports() // the leader also waits for the delayed reports of the own branches
-	_, _ = t.client.cluster.Decide(ctx, r)
+	_, _ = t.client.cluster.Decide(ctx, t.commitRequest(body, confirmTimeout))
 }
 
 // execute applies a final verdict to the own branches, and reports whether it finished all of them.

@@ -25,9 +25,9 @@ std::string resource_name(const wire::Command& command) {
   return command.__isset.step ? command.resource.substr(0, command.resource.find('/')) : command.resource;
 }
 
-// Returns a key that is the same for all attempts of a saga step.
 constexpr std::string_view ended_by_application_code = "VOW-5217";  // of every kind of database
 
+// Returns a key that is the same for all attempts of a saga step.
 std::string step_key(const wire::Command& command) {
   return fmt::format("{} {} {}", command.xid, command.preparation.branch, static_cast<int>(command.action));
 }
@@ -259,7 +259,9 @@ void CommandDispatcher::execute(const wire::Command& command) {
                  fmt::format("{} on {}: {}", id.name(), command.resource, without_retry_advice(failure)));
   }
 
-  phase_two_.report(std::move(report), command.resource);
+  // The initiator waits until the branches in other processes have committed.
+  const bool is_urgent = command.action == wire::Action::commit;
+  phase_two_.report(std::move(report), command.resource, is_urgent);
 }
 
 void CommandDispatcher::execute_as_agent(const wire::Command& command) {

@@ -165,9 +165,9 @@ void PhaseTwo::acknowledge(const preparation& id, Action action, const std::stri
   this->report(std::move(report), resource);
 }
 
-void PhaseTwo::report(wire::Report report, const std::string& resource) {
+void PhaseTwo::report(wire::Report report, const std::string& resource, bool is_urgent) {
   runtime_.before(step::acknowledge, resource);
-  clusters_.report(std::move(report));
+  clusters_.report(std::move(report), is_urgent);
   runtime_.after(step::acknowledge, resource);
 }
 

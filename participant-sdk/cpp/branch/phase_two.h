@@ -57,7 +57,8 @@ class PhaseTwo {
   void mark_finished(const HeldBranch& branch, Action action);
   // Reports a finished branch to the coordinator.
   void acknowledge(const preparation& id, Action action, const std::string& resource);
-  void report(wire::Report report, const std::string& resource);
+  // A report is urgent if a caller waits for it.
+  void report(wire::Report report, const std::string& resource, bool is_urgent = false);
 
   [[nodiscard]] RecentBranches& finished(const Lock&) { return finished_; }
   // If the branch is claimed, keeps the command until release() and returns true.

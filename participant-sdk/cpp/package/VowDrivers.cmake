@@ -5,7 +5,7 @@ set(Vow_MODULES "")
 # _PC_LIBS, _WITH_LIBRARY and _OPTIONAL.
 macro(vow_module name)
   list(APPEND Vow_MODULES ${name})
-  cmake_parse_arguments(Vow_${name} "WITH_LIBRARY;OPTIONAL" "DEBIAN;PKG_CONFIG" "PACKAGE;LINKS;PC_LIBS" ${ARGN})
+  cmake_parse_arguments(Vow_${name} "WITH_LIBRARY;OPTIONAL" "DEBIAN" "PKG_CONFIG;PACKAGE;LINKS;PC_LIBS" ${ARGN})
 endmacro()
 
 # Finds a module's dependencies. Sets `links` to their targets, or to an empty string if any is missing.

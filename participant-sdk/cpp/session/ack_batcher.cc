@@ -15,20 +15,21 @@ constexpr std::size_t max_outputs_bytes = 512u << 10;
 
 }  // namespace
 
-void CoordinatorSession::report(wire::Report report) {
-  std::shared_ptr<Connection> connection;
-  {
-    const std::lock_guard lock(mutex_);
-    reports_.push_back(std::move(report));
-    if (!connection_) return;
-    if (clock_.now() < next_report_at_) {
-      if (reports_.size() == 1) changed_.notify_all();  // The session thread sends it.
-      return;
-    }
-    connection = connection_;
-  }
+void CoordinatorSession::report(wire::Report report, bool is_urgent) {
+  std::unique_lock lock(mutex_);
+  reports_.push_back(std::move(report));
+  if (!connection_) return;
 
-  send_reports(*connection);
+  const std::shared_ptr<Connection> connection = connection_;
+  const bool is_due = is_urgent || clock_.now() >= next_report_at_;
+  const bool is_first = reports_.size() == 1;
+  lock.unlock();
+
+  if (is_due) {
+    send_reports(*connection);
+  } else if (is_first) {
+    changed_.notify_all();  // The session thread sends it.
+  }
 }
 
 void CoordinatorSession::send_reports(Connection& connection) {

@@ -48,8 +48,8 @@ class Clusters {
   // which rejects locks and keys with an error that names the home.
   [[nodiscard]] CoordinatorSession* home() { return select({.home = true}, 0); }
   // Queues the report for the cluster of its xid.
-  void report(wire::Report report) {
-    if (CoordinatorSession* const session = of(report.xid)) session->report(std::move(report));
+  void report(wire::Report report, bool is_urgent = false) {
+    if (CoordinatorSession* const session = of(report.xid)) session->report(std::move(report), is_urgent);
   }
   // Returns the connection for deadlock reports: that of the home, or else of the cluster with the lowest id,
   // or null.

@@ -31,6 +31,7 @@
 #include "participant-sdk/cpp/session/leader_monitor.h"
 #include "participant-sdk/cpp/session/xid_generator.h"
 #include "participant-sdk/cpp/support/runtime.h"
+#include "participant-sdk/cpp/support/semaphore.h"
 
 namespace vow::sdk {
 
@@ -206,9 +207,9 @@ class CoordinatorSession {
   // Calls `send` once, with the current connection or else with the next one. Drops it if too many are waiting.
   void on_next_connection(Send send);
 
-  // Queues the result of a command for the next batch. If the report is lost, the coordinator resends the
-  // command.
-  void report(wire::Report report);
+  // Queues the result of a command for the next batch, which an urgent one starts immediately. If the report
+  // is lost, the coordinator resends the command.
+  void report(wire::Report report, bool is_urgent);
 
  private:
   using PollResult = std::optional<rpc::CallResult<wire::PollResponse>>;
@@ -226,8 +227,8 @@ class CoordinatorSession {
   static std::optional<rpc::CallResult<Response>> call_once(const auto& send, Connection& connection,
                                                             const std::stop_token& stop) {
     struct State {
+      Semaphore ready;
       std::mutex mutex;
-      std::condition_variable_any ready;
       std::optional<rpc::CallResult<Response>> result;
     };
 
@@ -237,12 +238,14 @@ class CoordinatorSession {
         const std::lock_guard lock(state->mutex);
         state->result.emplace(std::move(result));
       }
-      state->ready.notify_all();
+      state->ready.release();
     };
 
     if (!send(connection, done)) return std::nullopt;
-    std::unique_lock lock(state->mutex);
-    state->ready.wait(lock, stop, [&] { return state->result.has_value(); });
+    const std::stop_callback on_stop(stop, [&] { state->ready.release(); });
+    state->ready.acquire();
+
+    const std::lock_guard lock(state->mutex);
     return std::move(state->result);
   }
   void run();

@@ -16,7 +16,7 @@ void ThreadPool::finish() {
     finished_ = true;
     threads.swap(threads_);
   }
-  changed_.notify_all();
+  for (std::size_t i = 0; i < threads.size(); ++i) wakeups_.release();
   for (std::thread& thread : threads) thread.join();
 }
 
@@ -57,13 +57,13 @@ void ThreadPool::enqueue(std::unique_lock<std::mutex> lock, std::function<void()
   }
 
   lock.unlock();
-  changed_.notify_one();
+  wakeups_.release();
 }
 
 void ThreadPool::run() {
-  std::unique_lock lock(mutex_);
   while (true) {
-    changed_.wait(lock, [&] { return finished_ || !tasks_.empty(); });
+    wakeups_.acquire();
+    std::unique_lock lock(mutex_);
     if (tasks_.empty()) return;
     std::function<void()> task = std::move(tasks_.front());
     tasks_.pop_front();
@@ -89,16 +89,11 @@ class ParallelBatch {
   void drain() {
     for (std::size_t index = next_++; index < functions_.size(); index = next_++) {
       errors_[index] = capture_exception(functions_[index]);
-
-      std::unique_lock lock(mutex_);
-      const bool is_last = ++completed_ == functions_.size();
-      lock.unlock();
-      if (is_last) changed_.notify_one();
+      if (++completed_ == functions_.size()) all_completed_.release();
     }
   }
   void wait() {
-    std::unique_lock lock(mutex_);
-    changed_.wait(lock, [&] { return completed_ == functions_.size(); });
+    all_completed_.acquire();
 
     // Move the exceptions out, because the last helper may destroy this object while the caller is handling
     // one.
@@ -111,21 +106,20 @@ class ParallelBatch {
  private:
   const std::vector<std::function<void()>> functions_;
   std::atomic<std::size_t> next_{0};
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::size_t completed_ = 0;               // guarded by mutex_
+  std::atomic<std::size_t> completed_{0};
+  Semaphore all_completed_;
   std::vector<std::exception_ptr> errors_;  // each written by the thread that claimed the function
 };
 
 }  // namespace
 
 void run_parallel(ThreadPool& pool, std::vector<std::function<void()>> functions) {
-  if (functions.size() == 1) {
-    functions.front()();
+  if (functions.size() <= 1) {
+    for (const auto& function : functions) function();
     return;
   }
 
-  const std::size_t helpers = functions.empty() ? 0 : functions.size() - 1;
+  const std::size_t helpers = functions.size() - 1;
   const auto batch = std::make_shared<ParallelBatch>(std::move(functions));
   for (std::size_t i = 0; i < helpers; ++i) pool.post([batch] { batch->drain(); });
   batch->drain();

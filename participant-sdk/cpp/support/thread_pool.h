@@ -1,7 +1,6 @@
 // A thread pool that starts its threads on demand. A task must not wait for another task in the same pool.
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <exception>
@@ -9,6 +8,8 @@
 #include <mutex>
 #include <thread>
 #include <vector>
+
+#include "participant-sdk/cpp/support/semaphore.h"
 
 namespace vow::sdk {
 
@@ -41,8 +42,8 @@ class ThreadPool {
   void run();
 
   const std::uint32_t max_threads_;
-  std::mutex mutex_;  // guards the members below
-  std::condition_variable changed_;
+  Semaphore wakeups_;  // one for each queued task, and after finish() one for each thread
+  std::mutex mutex_;   // guards the members below
   bool finished_ = false;
   std::uint32_t running_ = 0;  // threads that are in a task
   std::deque<std::function<void()>> tasks_;

@@ -174,7 +174,8 @@ void Transaction::run_commit() {
   // The decision. Once the request may have been sent, this process cannot roll back on its own.
   aborts_on_failure_ = false;
   TraceSpan deciding = span_.child("vow.decision", xid_);
-  const auto response = decide(prepared);
+  wire::CommitRequest request = commit_request(prepared);
+  const auto response = decide(request, prepared);
   deciding.finish(decision_attribute(response));
   core_.after(step::decide);
   state_ = State::finished;
@@ -191,7 +192,9 @@ void Transaction::run_commit() {
     throw rollback_error(*response, xid_, name_);
   }
 
-  const bool may_have_remote_branches = is_registered_ ? response->unfinished > 0 : !remote.empty();
+  // A follower of 0.1.0 does not count the unfinished branches of a native transaction, but redirects a request that waits.
+  const bool is_count_known = is_registered_ || request.wait_finished_ms > 0;
+  const bool may_have_remote_branches = is_count_known ? response->unfinished > 0 : !remote.empty();
   if (may_have_remote_branches) wait_for_remote_branches(commit_request(prepared));
 }
 
@@ -317,10 +320,19 @@ wire::Vote Transaction::vote_request(const Enlisted& enlisted, const Connection&
 }
 
 // In a native transaction, the request carries the votes of this process. It is idempotent, and is resent if the
-// response is lost.
-std::optional<wire::TransactionResponse> Transaction::decide(const std::vector<Enlisted*>& prepared) {
-  wire::CommitRequest commit = commit_request(prepared);
+// response is lost. Leaves `commit` as the last attempt has sent it.
+std::optional<wire::TransactionResponse> Transaction::decide(wire::CommitRequest& commit,
+                                                             const std::vector<Enlisted*>& prepared) {
   const std::vector<Enlisted*> voters = is_registered_ ? std::vector<Enlisted*>() : prepared;
+
+  // Usually this saves the second request. With a branch of its own, the initiator would wait for itself. The
+  // wait is short, because the outcome is unknown until it ends.
+  constexpr std::chrono::milliseconds max_first_wait{100};
+  const bool has_only_remote_branches = prepared.empty() && !commit.preparations.empty();
+  const std::chrono::milliseconds wait = has_only_remote_branches
+                                             ? std::min(options_.completion_timeout, max_first_wait)
+                                             : std::chrono::milliseconds::zero();
+
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     // Each attempt builds the votes again, because they name the session of its connection.
     commit.__set_votes({});
@@ -329,6 +341,10 @@ std::optional<wire::TransactionResponse> Transaction::decide(const std::vector<E
       commit.votes.push_back(vote_request(*enlisted, connection));
       core_.after(step::vote, enlisted->resource);
     }
+
+    // An attempt with little time left must be able to return the verdict.
+    const bool has_time = wait.count() > 0 && timeout > wait && !options_.stop.stop_requested();
+    commit.wait_finished_ms = has_time ? static_cast<std::int32_t>(wait.count()) : 0;
 
     core_.before(step::commit);
     connection.client().commit(commit, timeout, done);

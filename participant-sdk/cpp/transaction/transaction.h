@@ -326,7 +326,8 @@ class Transaction {
   void commit_one_phase();
   void for_each(const std::function<void(Enlisted&)>& task);
   [[nodiscard]] std::vector<Enlisted*> prepare();
-  [[nodiscard]] std::optional<wire::TransactionResponse> decide(const std::vector<Enlisted*>& prepared);
+  [[nodiscard]] std::optional<wire::TransactionResponse> decide(wire::CommitRequest& commit,
+                                                                const std::vector<Enlisted*>& prepared);
   // Returns whether the transaction committed, given the result of decide(). If the outcome is unknown,
   // leaves the branches in doubt and throws.
   [[nodiscard]] bool resolve_outcome(const std::optional<wire::TransactionResponse>& response,

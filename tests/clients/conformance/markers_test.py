@@ -3,7 +3,7 @@ import functools
 import re
 
 from conformance.branches import WITHOUT_RECOVERY, Branch, finish_manually, new_xid, xa_id
-from conformance.fixture import ConformanceTest, for_each_sdk, nightly, on_each_database, with_fault
+from conformance.fixture import ConformanceTest, for_each_sdk, nightly, on_each_database, on_postgres, with_fault
 from conformance.proxy import Message, contains
 from conformance.transfers import MESSAGES
 
@@ -12,6 +12,7 @@ MAX_ROUND_TRIPS = {"postgres": 3, "mariadb": 3, "mysql": 5}
 WORK_OR_POLLING = rb"(?i)INTO entry|select not .*read_only|lock_waits|processlist|wait_event"
 
 OWN_BRANCH = xa_id("?" * 64)
+THRIFT_UNFINISHED = b"\x08\0\3\0\0\0"  # field 3 of a TransactionResponse, without its last byte
 RESET_SESSION = "DO 'reset the session'"
 POSTGRES_ENDINGS = [["COMMIT"], ["ROLLBACK", "BEGIN"], ["COMMIT AND CHAIN"], ["RESET ALL"]]
 MYSQL_ENDINGS = [[f"XA END {OWN_BRANCH}"], [f"XA END {OWN_BRANCH}", f"XA ROLLBACK {OWN_BRANCH}"],
@@ -272,3 +273,49 @@ class Markers(ConformanceTest):
             requests = min((measure(program) for _ in range(5)), key=len)
             self.assertTrue(contains(MESSAGES["commit_prepared"].request, b"".join(requests)), requests)
             self.assertLessEqual(len(requests), MAX_ROUND_TRIPS[program.database.server.name], requests)
+
+    @on_postgres
+    def test_initiator_without_a_branch_waits_in_its_first_commit_request(self, bank, initiator, service):
+        def count_commit_requests():
+            requests = []
+
+            def record(channel, _connection, data, is_request):
+                if is_request and channel == "coordinator" and contains(MESSAGES["commit"].request, data):
+                    requests.append(data)
+                return data
+
+            branch = Branch(bank, service)
+            initiator.network.filter = record
+            response = branch.transfer.run({"call": service.call(branch.work)}, initiator=initiator)
+            initiator.network.heal()
+
+            self.assert_outcome(response, "committed")
+            self.assertTrue(branch.transfer.is_committed({service.name: service.database.effects()}))
+            return len(requests)
+
+        # A busy machine can take longer than the first wait.
+        self.assertIn(1, (count_commit_requests() for _ in range(20)))
+
+    @on_postgres
+    def test_count_of_unfinished_branches_is_not_trusted_without_a_wait(self, bank, initiator, _service):
+        """A follower of 0.1.0 reports none."""
+        requests, changed = [], []
+
+        def hide_the_count(channel, _connection, data, is_request):
+            if channel != "coordinator":
+                return data
+            if is_request:
+                requests.append(contains(MESSAGES["commit"].request, data))
+                return data
+
+            hidden = re.sub(rb'("unfinished":)2', rb"\g<1>0", data.replace(THRIFT_UNFINISHED + b"\2", THRIFT_UNFINISHED + b"\0"))
+            changed.append(hidden != data)
+            return hidden
+
+        initiator.network.filter = hide_the_count
+        response = bank.transfer("xa").run()
+        initiator.network.heal()
+
+        self.assert_outcome(response, "committed")
+        self.assertIn(True, changed)
+        self.assertEqual(requests.count(True), 2)

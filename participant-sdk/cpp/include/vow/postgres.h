@@ -20,6 +20,7 @@
 #pragma once
 
 #include <cstdint>
+#include <cstdlib>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -27,6 +28,7 @@
 #include <string>
 #include <utility>
 
+#include <libpq-fe.h>
 #include <pqxx/pqxx>
 
 #include "vow/postgres/options.h"
@@ -41,13 +43,15 @@ namespace vow::postgres {
 /// connections.
 using connect_function = std::function<std::shared_ptr<pqxx::connection>()>;
 
+class connection;
+
 /// The libpqxx transaction of a branch or a snapshot. Vow begins and finishes it. It can be used wherever a
 /// pqxx::dbtransaction is expected, including subtransactions and large objects.
 class work final : public pqxx::dbtransaction {
  public:
 #if PQXX_VERSION_MAJOR < 7
   /// Attaches to the connection on which the branch runs.
-  explicit work(pqxx::connection& conn) : namedclass("vow::postgres::work"), dbtransaction(conn) { Begin(); }
+  explicit work(pqxx::connection& conn) : namedclass("vow::postgres::work"), dbtransaction(conn) {}
   ~work() override { End(); }
 #else
   /// Attaches to the connection on which the branch runs.
@@ -56,6 +60,8 @@ class work final : public pqxx::dbtransaction {
 #endif
 
  private:
+  friend class connection;
+
 #if PQXX_VERSION_MAJOR < 7
   void do_begin() override {}
   pqxx::result do_exec(const char sql[]) override { return direct_exec(sql); }
@@ -94,8 +100,9 @@ class connection final : public sql::connection {
 
   sql::query_result run(const std::string& sql) override {
     try {
-      if (work_) return convert(work_->exec(sql));
-      return convert(pqxx::nontransaction(*conn_).exec(sql));
+      return work_ ? convert(work_->exec(sql)) : run_with_libpq(sql);
+    } catch (const sql::failure&) {
+      throw;
     } catch (const std::exception& cause) {
       throw sql::failure(describe_error(cause));
     }
@@ -106,6 +113,9 @@ class connection final : public sql::connection {
   }
   void* begin_work() override {
     pqxx::dbtransaction* const handle = &work_.emplace(*conn_);
+#if PQXX_VERSION_MAJOR < 7
+    work_->Begin();
+#endif
     return handle;
   }
   void end_work() override { work_.reset(); }
@@ -150,8 +160,29 @@ class connection final : public sql::connection {
     pqxx::connection& conn_;
     std::string& notices_;
   };
+
+  // Only libpqxx's class for large objects reveals the connection of libpq.
+  struct libpq_access : pqxx::largeobject {
+    static PGconn* connection_of(const work& transaction) { return raw_connection(transaction); }
+  };
 #pragma GCC diagnostic pop
 
+  // Bypasses libpqxx, which would read the socket once or twice more to look for notifications.
+  sql::query_result run_with_libpq(const std::string& sql) {
+    const work exclusive(*conn_);  // throws if another transaction uses the connection
+    PGconn* const raw = libpq_access::connection_of(exclusive);
+    const std::unique_ptr<PGresult, void (*)(PGresult*)> result(PQexec(raw, sql.c_str()), PQclear);
+
+    const ExecStatusType status = PQresultStatus(result.get());
+    if (status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK || status == PGRES_EMPTY_QUERY)
+      return convert(*result);
+
+    const char* const sqlstate = PQresultErrorField(result.get(), PG_DIAG_SQLSTATE);
+    throw sql::failure({.sqlstate = sqlstate != nullptr ? sqlstate : "",
+                        .code = 0,
+                        .message = PQerrorMessage(raw),
+                        .connection_lost = PQstatus(raw) != CONNECTION_OK});
+  }
   // libpqxx 6 reconnects automatically by default.
   void allow_reconnect([[maybe_unused]] bool allow) {
 #if PQXX_VERSION_MAJOR < 7
@@ -168,6 +199,18 @@ class connection final : public sql::connection {
       auto& cells = output.rows.emplace_back();
       for (const auto& field : row) {
         cells.push_back(field.is_null() ? std::nullopt : std::optional<std::string>(field.c_str()));
+      }
+    }
+    return output;
+  }
+  [[nodiscard]] static sql::query_result convert(PGresult& source) {
+    sql::query_result output;
+    output.affected_rows = std::strtoull(PQcmdTuples(&source), nullptr, 10);
+    for (int row = 0; row < PQntuples(&source); ++row) {
+      auto& cells = output.rows.emplace_back();
+      for (int column = 0; column < PQnfields(&source); ++column) {
+        cells.emplace_back();
+        if (PQgetisnull(&source, row, column) == 0) cells.back() = PQgetvalue(&source, row, column);
       }
     }
     return output;

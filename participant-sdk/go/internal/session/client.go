@@ -78,7 +78,7 @@ func NewClient(workers *async.Group, config Config) *Client {
 		transport: transport,
 		workers:   workers,
 		ctx:       workers.Context(),
-		reports:   reportQueue{ready: make(chan struct{}, 1)},
+		reports:   reportQueue{ready: make(chan struct{}, 1), urgent: make(chan struct{}, 1)},
 		opened:    make(chan struct{}),
 		outage:    make(chan struct{}),
 	}

@@ -21,9 +21,10 @@ const (
 )
 
 type reportQueue struct {
-	ready chan struct{}
-	mu    sync.Mutex
-	items []wire.Report
+	ready  chan struct{}
+	urgent chan struct{} // ends the pause after a batch
+	mu     sync.Mutex
+	items  []wire.Report
 }
 
 // Report queues a result for at most the delay. A full queue drops it, and the leader resends its command.
@@ -44,6 +45,12 @@ func (c *Client) Report(r wire.Report, delay time.Duration) {
 	}
 }
 
+// ReportUrgently is like Report, for a result that a caller waits for. It also skips the pause between two batches.
+func (c *Client) ReportUrgently(r wire.Report) {
+	c.Report(r, NoDelay)
+	async.Notify(c.reports.urgent)
+}
+
 // keepReporting sends the queued reports until the client is closed.
 func (c *Client) keepReporting() {
 	for {
@@ -60,8 +67,14 @@ func (c *Client) keepReporting() {
 
 		// Close lets the last batch arrive, because no process may be left to repeat its commands.
 		sent := c.sendReports(context.Background(), s)
-		if sent {
-			async.Sleep(c.ctx, reportPause)
+		if !sent {
+			continue
+		}
+
+		select {
+		case <-c.ctx.Done():
+		case <-c.reports.urgent:
+		case <-time.After(reportPause):
 		}
 	}
 }
@@ -85,6 +98,12 @@ func (c *Client) sendReports(ctx context.Context, s *Session) bool {
 func (q *reportQueue) takeBatch() []wire.Report {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
+	// This batch has the urgent reports so far.
+	select {
+	case <-q.urgent:
+	default:
+	}
 
 	count, size := 0, 0
 	for count < len(q.items) && size < maxBatchBytes {

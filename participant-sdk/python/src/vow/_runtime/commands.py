@@ -81,6 +81,8 @@ class Commands:
             else:
                 span.end("committed" if action == "commit" else "rolled_back")
                 self.scheduler.finished(preparation, action)
+                if action == "commit":
+                    self.reports.hurry()
 
     def _end_shared(self, preparation: Preparation, command: Command) -> None:
         action, resource = command["action"], self.registry.databases[command["resource"]]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-import time
 from collections import deque
 from typing import Any
 
@@ -23,6 +22,7 @@ class Reports:
         self._coordinator = coordinator
         self._reports: deque[bytes] = deque(maxlen=_MAX_QUEUED)
         self._has_reports = threading.Event()
+        self._is_urgent = threading.Event()  # ends the pause after a batch
         self._stopped = False
         self._thread = spawn("reports", self._send_reports)
 
@@ -39,6 +39,10 @@ class Reports:
         if not self._has_reports.is_set():
             self._has_reports.set()
 
+    def hurry(self) -> None:
+        """Sends the queued reports without the pause between two batches, because a caller waits for one."""
+        self._is_urgent.set()
+
     def add_failure(self, preparation: Preparation, action: str, error: Exception) -> None:
         known = isinstance(error, Error)
         log.warning("%s of %s failed: %s", action, preparation, error, exc_info=None if known else error)
@@ -54,11 +58,12 @@ class Reports:
 
             # Without a session, the batch is dropped, and the coordinator resends its commands.
             session = self._coordinator.wait(self._coordinator.settings.call_timeout) if self._reports else None
+            self._is_urgent.clear()
             batch = self._take_reports()
             if session:
                 body = b'{"reports":[%s]}' % b",".join(batch)
                 session.request("POST", f"/v1/sessions/{session.id}/reports", body)
-                time.sleep(BATCH_PAUSE)
+                self._is_urgent.wait(BATCH_PAUSE)
 
     def _take_reports(self) -> list[bytes]:
         """Removes and returns the oldest reports, as many as fit into a request."""

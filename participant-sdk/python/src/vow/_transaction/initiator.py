@@ -19,6 +19,7 @@ from .interface import Options
 from .state import State
 
 _MAX_WAIT = 3600  # the coordinator rejects a longer wait
+_FIRST_WAIT = 0.1  # for the branches, in the first commit request; the outcome is unknown until it ends
 _ROLLBACK_POLL = 1  # the seconds for which the leader holds each request for a registered rollback
 _ROLLBACK_PAUSE = 0.05  # between those requests, which return immediately if a branch needs an operator
 _UNDECIDED = ("unknown", "overloaded")
@@ -120,16 +121,24 @@ class Initiator(Attempt):
             self._record_verdict(committed=True)
             return
 
+        # Usually this saves the second request. With a branch of its own, the initiator would wait for itself.
+        waits = self.calls.branches() and not self._branches
+        wait_ms = math.ceil(min(self._completion_timeout, _FIRST_WAIT) * 1000) if waits else 0
+
         def body(session: Session) -> dict[str, Any]:
             if self.is_registered:
                 return self._commit_request()
+            if wait_ms:
+                return {**self._commit_request(), "votes": [], "wait_finished_ms": wait_ms}
+
             votes = [{"xid": self.xid, **self._vote_of(branch, session)} for branch in self._branches]
             return {**self._commit_request(), "votes": votes}
 
         span = self.span.child("decision", xid=self.xid)
         try:
             response = self._request("commit", body, self.deadline + self._outcome_timeout)
-            self._is_finished = response["verdict"] == "committed" and not response.get("unfinished")
+            if self.is_registered or wait_ms:  # otherwise a follower of 0.1.0 does not count the branches
+                self._is_finished = response["verdict"] == "committed" and not response.get("unfinished")
             self._resolve_outcome(response)
         finally:
             # This verdict, unlike that of a vote, applies to all branches.
@@ -183,9 +192,8 @@ class Initiator(Attempt):
             return error
 
         # Wait for the unfinished branches, so that the caller can read its own writes.
-        has_unfinished = self.calls.branches() or any(branch.prepared for branch in self._branches)
-        if self.is_registered:
-            has_unfinished = not self._is_finished
+        is_finished_elsewhere = self.calls.branches() or any(branch.prepared for branch in self._branches)
+        has_unfinished = (is_finished_elsewhere or self.is_registered) and not self._is_finished
         if has_unfinished and self._completion_timeout > 0:
             self._await_completion()
         return None
