@@ -1,6 +1,8 @@
 // Classification of branches as violations or in flight.
 #include "cli/databases/audit/audit_rules.h"
 
+#include <ctime>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -138,6 +140,24 @@ TEST(Audit, CancelledRecordOfCompactedDecisionNeedsCommittedRetry) {
   EXPECT_THAT(result.violations, IsEmpty());
   EXPECT_EQ(result.counts.unknown, 0u);
   EXPECT_EQ(result.counts.finished, 2u);
+}
+
+// A scan of all records or violations for each one takes minutes of CPU time.
+TEST(Audit, EvaluatesManyRecordsInLinearTime) {
+  constexpr std::uint32_t count = 50'000;
+  DatabaseSnapshot snapshot;
+  for (std::uint32_t sequence = 0; sequence < count; ++sequence) {
+    snapshot.finished.push_back({make_preparation(sequence), BranchMode::xa, /*committed=*/false});
+    snapshot.finished_outcomes.push_back(Outcome::transaction_committed);
+    snapshot.prepared.push_back({make_preparation(count + sequence), BranchMode::xa});
+    snapshot.prepared_outcomes.push_back(Outcome::rolled_back);
+  }
+
+  const std::clock_t begin = std::clock();
+  const AuditResult result = evaluate({snapshot}, late_ms);
+  EXPECT_EQ(result.counts.unknown, count);
+  EXPECT_EQ(persistent_violations(result.violations, result.violations).size(), count);
+  EXPECT_LT((std::clock() - begin) / CLOCKS_PER_SEC, 20);
 }
 
 TEST(Audit, PreparedBranchOfCompactedDecisionIsOrphan) {
