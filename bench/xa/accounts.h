@@ -26,11 +26,28 @@ struct DatabaseUsage {
   std::uint64_t statements = 0;  // 0 if traffic.h counts them, and for an embedded database
 };
 
+// The statements of one branch.
+struct Work {
+  static constexpr std::size_t max_statements = 10;
+
+  std::size_t account = 0;
+  int amount = 0;
+  std::size_t statements = 1;  // 1, 4, 7 or 10
+
+  // Calls `update(account, amount)` for consecutive accounts. The amounts after the first add up to 0.
+  void for_each_update(const auto& update) const {
+    update(account, amount);
+    for (std::size_t i = 1; i < statements; ++i) update(account + i, i % 3 == 0 ? -2 : 1);
+  }
+};
+
 // One branch of a floor transaction, with its own connection. Not thread-safe.
 class BareBranch {
  public:
   virtual ~BareBranch() = default;
-  virtual void work(std::size_t account, int amount) = 0;
+  // Runs the work in an ordinary transaction, and commits it.
+  virtual void commit_alone(const Work& work) = 0;
+  virtual void work(const Work& work) = 0;
   // Send a request without waiting, so that both databases can execute theirs in parallel.
   virtual void send_prepare() = 0;
   virtual void send_commit() = 0;
@@ -49,7 +66,9 @@ class Accounts {
   // passed to the constructor.
   virtual void serve(client& sdk_client, const std::string& name) = 0;
   virtual void leave() = 0;
-  virtual void work(tx& txn, std::size_t account, int amount) = 0;
+  virtual void work(tx& txn, const Work& work) = 0;
+  // Returns an empty string for a database that Atomikos is not compared on.
+  [[nodiscard]] virtual std::string jdbc_url() const { return {}; }
 
   [[nodiscard]] virtual DatabaseUsage usage() = 0;
   // Returns the sum of all balances, which is initially 0.

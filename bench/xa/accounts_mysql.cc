@@ -15,8 +15,11 @@
 namespace vow::bench {
 namespace {
 
-std::string update_sql(std::size_t account, int amount) {
-  return fmt::format("UPDATE account SET balance = balance + {} WHERE id = {}", amount, account);
+void run_updates(MYSQL* connection, const Work& work) {
+  work.for_each_update([&](std::size_t account, int amount) {
+    mysql::run(connection,
+               fmt::format("UPDATE account SET balance = balance + {} WHERE id = {}", amount, account));
+  });
 }
 
 class BareOnMysql : public BareBranch {
@@ -29,9 +32,14 @@ class BareOnMysql : public BareBranch {
   BareOnMysql(const BareOnMysql&) = delete;
   BareOnMysql& operator=(const BareOnMysql&) = delete;
 
-  void work(std::size_t account, int amount) override {
+  void commit_alone(const Work& updates) override {
+    mysql::run(connection_, "BEGIN");
+    run_updates(connection_, updates);
+    mysql::run(connection_, "COMMIT");
+  }
+  void work(const Work& updates) override {
     mysql::run(connection_, "XA START " + name_);
-    mysql::run(connection_, update_sql(account, amount));
+    run_updates(connection_, updates);
   }
   void send_prepare() override { send_request("XA END " + name_ + "; XA PREPARE " + name_); }
   void send_commit() override { send_request("XA COMMIT " + name_); }
@@ -60,6 +68,7 @@ class MysqlAccounts : public Accounts {
   // An empty `mysqld` selects MariaDB.
   MysqlAccounts(std::size_t threads, Network& network, const std::string& mysqld)
       : threads_(threads),
+        is_mariadb_(mysqld.empty()),
         server_(
             {.innodb_flush_log_at_trx_commit = 1,
              .arguments = {"--innodb-buffer-pool-size=256M",
@@ -67,7 +76,6 @@ class MysqlAccounts : public Accounts {
                            "--max-connections=" + std::to_string(4 * threads + 50)},
              .data = testing::TemporaryDirectory::Location::temporary_files,
              .mysqld = mysqld}) {
-    if (network.is_direct()) parameters_.socket = server_.socket();
     parameters_.port = network.route_to(server_.port());
     parameters_.user = "root";
     parameters_.database = server_.new_database();
@@ -91,8 +99,11 @@ class MysqlAccounts : public Accounts {
     resource_.emplace(sdk_client, name, mysql::connect_to(parameters_), options);
   }
   void leave() override { resource_.reset(); }
-  void work(tx& txn, std::size_t account, int amount) override {
-    mysql::run(resource_->enlist(txn), update_sql(account, amount));
+  void work(tx& txn, const Work& updates) override { run_updates(resource_->enlist(txn), updates); }
+  std::string jdbc_url() const override {
+    if (is_mariadb_) return {};
+    return fmt::format("jdbc:mysql://127.0.0.1:{}/{}?user=root&sslMode=DISABLED", parameters_.port,
+                       parameters_.database);
   }
 
   DatabaseUsage usage() override {
@@ -112,6 +123,7 @@ class MysqlAccounts : public Accounts {
   }
 
   const std::size_t threads_;
+  const bool is_mariadb_;
   testing::MysqlServer server_;
   mysql::parameters parameters_;
   std::size_t connections_ = 0;

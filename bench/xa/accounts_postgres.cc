@@ -22,12 +22,14 @@ std::unique_ptr<pqxx::connection> connect_to(const std::string& dsn) {
   return connection;
 }
 
-void execute_move(pqxx::transaction_base& db, std::size_t account, int amount) {
+void execute(pqxx::transaction_base& db, const Work& work) {
+  work.for_each_update([&](std::size_t account, int amount) {
 #if PQXX_VERSION_MAJOR * 100 + PQXX_VERSION_MINOR < 710
-  db.exec_prepared("move", amount, account);
+    db.exec_prepared("move", amount, account);
 #else
-  db.exec(pqxx::prepped{"move"}, pqxx::params{amount, account});
+    db.exec(pqxx::prepped{"move"}, pqxx::params{amount, account});
 #endif
+  });
 }
 
 class BareOnPostgres : public BareBranch {
@@ -35,9 +37,13 @@ class BareOnPostgres : public BareBranch {
   BareOnPostgres(const std::string& dsn, std::size_t index)
       : connection_(connect_to(dsn)), name_(fmt::format("bare-{}", index)) {}
 
-  void work(std::size_t account, int amount) override {
+  void commit_alone(const Work& updates) override {
+    work(updates);
+    direct_.exec("commit");
+  }
+  void work(const Work& updates) override {
     direct_.exec("begin");
-    execute_move(direct_, account, amount);
+    execute(direct_, updates);
   }
   void send_prepare() override { pending_.emplace(direct_).insert("prepare transaction '" + name_ + "'"); }
   void send_commit() override { pending_.emplace(direct_).insert("commit prepared '" + name_ + "'"); }
@@ -64,8 +70,9 @@ class PostgresAccounts : public Accounts {
                                     {"shared_buffers", "256MB"},
                                     {"max_wal_size", "4GB"}},
                  .data = testing::TemporaryDirectory::Location::temporary_files}),
-        dsn_(fmt::format("{} port={}", server_.dsn(server_.new_database()),
-                         network.route_to(server_.port()))) {
+        database_(server_.new_database()),
+        port_(network.route_to(server_.port())),
+        dsn_(fmt::format("{} port={}", server_.dsn(database_), port_)) {
     pqxx::connection connection(dsn_);
     watch_database(connection.sock(), Protocol::postgres);
     pqxx::nontransaction direct(connection);
@@ -85,8 +92,10 @@ class PostgresAccounts : public Accounts {
     resource_.emplace(sdk_client, name, [dsn = dsn_] { return connect_to(dsn); }, options);
   }
   void leave() override { resource_.reset(); }
-  void work(tx& txn, std::size_t account, int amount) override {
-    execute_move(resource_->enlist(txn), account, amount);
+  void work(tx& txn, const Work& updates) override { execute(resource_->enlist(txn), updates); }
+  std::string jdbc_url() const override {
+    return fmt::format("jdbc:postgresql://127.0.0.1:{}/{}?user={}", port_, database_,
+                       testing::PostgresServer::user);
   }
 
   DatabaseUsage usage() override {
@@ -106,6 +115,8 @@ class PostgresAccounts : public Accounts {
 
   const std::size_t threads_;
   testing::PostgresServer server_;
+  const std::string database_;
+  const std::uint16_t port_;
   const std::string dsn_;
   std::atomic<std::size_t> connections_{0};
   std::optional<postgres::resource> resource_;

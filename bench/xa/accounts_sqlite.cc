@@ -83,7 +83,8 @@ class BareConnection {
 class BareOnSqlite : public BareBranch {
  public:
   explicit BareOnSqlite(BareConnection& connection) : connection_(connection) {}
-  void work(std::size_t account, int amount) override { connection_.transfer(account, amount); }
+  void commit_alone(const Work& updates) override { work(updates); }
+  void work(const Work& updates) override { connection_.transfer(updates.account, updates.amount); }
   void send_prepare() override {}
   void send_commit() override {}
   void wait() override {}
@@ -105,9 +106,9 @@ class SqliteAccounts : public Accounts {
     resource_.emplace(sdk_client, name, vow_file_, options);
   }
   void leave() override { resource_.reset(); }
-  void work(tx& txn, std::size_t account, int amount) override {
-    sqlite::run(resource_->enlist(txn),
-                fmt::format("UPDATE account SET balance = balance + {} WHERE id = {}", amount, account));
+  void work(tx& txn, const Work& updates) override {
+    sqlite::run(resource_->enlist(txn), fmt::format("UPDATE account SET balance = balance + {} WHERE id = {}",
+                                                    updates.amount, updates.account));
   }
 
   DatabaseUsage usage() override { return {0, counter_.syncs()}; }

@@ -15,8 +15,10 @@ namespace {
 
 // A request or a response.
 struct ServiceMessage {
-  std::size_t account = 0;
-  int amount = 0;                  // 0 in the floor's request to commit
+  enum class Kind : std::uint8_t { work, commit, commit_alone };
+
+  Kind kind = Kind::work;
+  Work work{};
   std::array<char, 500> header{};  // Vow's context or branches
 
   void set_header(const std::string& value) { value.copy(header.data(), header.size() - 1); }
@@ -70,13 +72,17 @@ class BareBehindService final : public BareBranch {
   BareBehindService(std::unique_ptr<BareBranch> branch, const Network& network)
       : branch_(std::move(branch)), connection_(network, std::bind_front(&BareBehindService::handle, this)) {}
 
-  void work(std::size_t account, int amount) override {
-    connection_.send({account, amount});
+  void commit_alone(const Work& updates) override {
+    connection_.send({ServiceMessage::Kind::commit_alone, updates});
+    connection_.receive();
+  }
+  void work(const Work& updates) override {
+    connection_.send({ServiceMessage::Kind::work, updates});
     connection_.receive();
   }
   void send_prepare() override {}
   void send_commit() override {
-    connection_.send({});
+    connection_.send({ServiceMessage::Kind::commit});
     is_pending_ = true;
   }
   void wait() override {
@@ -85,10 +91,12 @@ class BareBehindService final : public BareBranch {
 
  private:
   ServiceMessage handle(const ServiceMessage& request) {
-    if (request.amount == 0) {
+    if (request.kind == ServiceMessage::Kind::commit_alone) {
+      branch_->commit_alone(request.work);
+    } else if (request.kind == ServiceMessage::Kind::commit) {
       branch_->send_commit();
     } else {
-      branch_->work(request.account, request.amount);
+      branch_->work(request.work);
       branch_->send_prepare();
     }
     branch_->wait();
@@ -111,9 +119,9 @@ class AccountsBehindService final : public Accounts {
   void serve(client&, const std::string& name) override { accounts_.serve(client_, name); }
   void leave() override { accounts_.leave(); }
 
-  void work(tx& txn, std::size_t account, int amount) override {
+  void work(tx& txn, const Work& updates) override {
     vow::call call = txn.call();
-    ServiceMessage request{account, amount};
+    ServiceMessage request{ServiceMessage::Kind::work, updates};
     request.set_header(call.headers().at(std::string(context_header)));
 
     std::unique_ptr<ServiceConnection> connection = acquire();
@@ -141,9 +149,8 @@ class AccountsBehindService final : public Accounts {
   }
 
   ServiceMessage handle(const ServiceMessage& request) {
-    const reply result =
-        client_.serve("move", {{std::string(context_header), request.header.data()}},
-                      [&](tx& txn) { accounts_.work(txn, request.account, request.amount); });
+    const reply result = client_.serve("move", {{std::string(context_header), request.header.data()}},
+                                       [&](tx& txn) { accounts_.work(txn, request.work); });
     ServiceMessage response;
     response.set_header(result.headers.at(std::string(branches_header)));
     return response;

@@ -13,6 +13,8 @@ namespace vow::bench {
 
 constexpr std::size_t hot_accounts = 8;
 
+constexpr std::size_t statements_for(Rows rows) { return rows == Rows::ten ? Work::max_statements : 1; }
+
 Environment::Environment(const Options& options, Network& network, Accounts& from, Accounts& to)
     : threads_(options.threads),
       network_(network),
@@ -25,16 +27,30 @@ Environment::Environment(const Options& options, Network& network, Accounts& fro
 }
 
 Side Environment::vow_side(Rows rows) {
-  return side(rows, [this](std::size_t, std::size_t id) {
+  return side("vow", rows, [this](std::size_t, const Work& debit, const Work& credit) {
     client_.run("transfer", [&](tx& txn) {
-      from_.work(txn, id, -1);
-      to_.work(txn, id, 1);
+      from_.work(txn, debit);
+      to_.work(txn, credit);
     });
   });
 }
 
 Side Environment::floor_side(Rows rows) {
-  return side(rows, [this](std::size_t thread, std::size_t id) { floor_.transfer(thread, id); });
+  return side("floor", rows, std::bind_front(&Floor::transfer, &floor_));
+}
+
+Side Environment::plain_side(Rows rows) {
+  return side("plain", rows, std::bind_front(&Floor::transfer_non_atomically, &floor_));
+}
+
+Side Environment::atomikos_side(Atomikos& atomikos, Rows rows) {
+  const auto run_interval = [this, &atomikos, rows](const Interval& interval) {
+    const Atomikos::Result result =
+        atomikos.run(interval, rows == Rows::hot ? hot_accounts : 0, statements_for(rows));
+    transfers_ += result.transfers;
+    return result.measured;
+  };
+  return {.name = "atomikos", .verify = [this] { verify(); }, .run_interval = run_interval};
 }
 
 void Environment::finish() {
@@ -67,20 +83,21 @@ std::size_t Environment::account(Rows rows, std::size_t thread, std::uint64_t in
   if (rows == Rows::hot) return generator() % hot_accounts;
 
   const std::size_t per_thread = max_accounts / threads_;
-  return thread * per_thread + index * 7'919 % per_thread;
+  return thread * per_thread + index * 7'919 % (per_thread - Work::max_statements);
 }
 
-Side Environment::side(Rows rows, const Transfer& transfer) {
-  return {.transact =
-              [this, rows, transfer](std::size_t thread, std::uint64_t index) {
-                transfer(thread, account(rows, thread, index));
-                ++transfers_;
-              },
-          .usage = [this] { return used(); },
-          .verify =
-              [this] {
-                if (!from_.is_embedded()) verify_transfers(from_, to_, transfers_);
-              }};
+void Environment::verify() {
+  if (!from_.is_embedded()) verify_transfers(from_, to_, transfers_);
+}
+
+Side Environment::side(const char* name, Rows rows, const Transfer& transfer) {
+  const auto transact = [this, rows, transfer](std::size_t thread, std::uint64_t index) {
+    const std::size_t id = account(rows, thread, index);
+    transfer(thread, {id, -1, statements_for(rows)}, {id, 1, statements_for(rows)});
+    ++transfers_;
+  };
+  return {
+      .name = name, .transact = transact, .usage = [this] { return used(); }, .verify = [this] { verify(); }};
 }
 
 Usage Environment::used() {

@@ -1,4 +1,4 @@
-// Both implementations of a transfer, Vow's and the floor's (floor.h), on the same databases.
+// The implementations of a transfer on the same databases: Vow, the floor (floor.h), plain commits and Atomikos.
 //
 // Each transaction debits an account in one database, then credits the account with the same id in another. The lock
 // order is fixed, so there are no deadlocks. The coordinator is one durable node in its own process.
@@ -12,6 +12,7 @@
 
 #include "bench/processes.h"
 #include "bench/xa/accounts.h"
+#include "bench/xa/atomikos.h"
 #include "bench/xa/comparison.h"
 #include "bench/xa/floor.h"
 #include "bench/xa/network.h"
@@ -19,7 +20,8 @@
 
 namespace vow::bench {
 
-enum class Rows : std::uint8_t { disjoint, hot };
+// The rows of a branch: one that no other thread uses, one of eight that all share, or ten of its own.
+enum class Rows : std::uint8_t { disjoint, hot, ten };
 // The owner of the databases.
 enum class Topology : std::uint8_t { initiator, called_services };
 
@@ -35,16 +37,20 @@ class Environment {
 
   [[nodiscard]] Side vow_side(Rows rows);
   [[nodiscard]] Side floor_side(Rows rows);
+  [[nodiscard]] Side plain_side(Rows rows);
+  // `atomikos` must outlive the result.
+  [[nodiscard]] Side atomikos_side(Atomikos& atomikos, Rows rows);
   // Exits with an error unless the balances match the number of transactions.
   void finish();
 
  private:
-  using Transfer = std::function<void(std::size_t thread, std::size_t id)>;
+  using Transfer = std::function<void(std::size_t thread, const Work& debit, const Work& credit)>;
 
   [[nodiscard]] Accounts& place(Accounts& accounts, Topology topology);
   [[nodiscard]] client_options connection_options();
   [[nodiscard]] std::size_t account(Rows rows, std::size_t thread, std::uint64_t index) const;
-  [[nodiscard]] Side side(Rows rows, const Transfer& transfer);
+  void verify();
+  [[nodiscard]] Side side(const char* name, Rows rows, const Transfer& transfer);
   [[nodiscard]] Usage used();
 
   const std::size_t threads_;

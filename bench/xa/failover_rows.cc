@@ -124,8 +124,8 @@ class Trials {
       const std::size_t id = generator() % rows_;
       try {
         sdk_client.run("transfer", [&](tx& txn) {
-          from_->work(txn, id, -1);
-          to_->work(txn, id, 1);
+          from_->work(txn, {id, -1});
+          to_->work(txn, {id, 1});
         });
         record_commit(progress, begin);
       } catch (const rolled_back&) {

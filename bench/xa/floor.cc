@@ -54,7 +54,12 @@ Floor::Floor(Accounts& from, Accounts& to, std::size_t threads, const std::strin
   for (std::size_t i = 0; i < threads; ++i) branches_.emplace_back(from.connect(), to.connect());
 }
 
-void Floor::transfer(std::size_t thread, std::size_t account) {
+void Floor::transfer_non_atomically(std::size_t thread, const Work& first, const Work& second) {
+  branches_[thread].first->commit_alone(first);
+  branches_[thread].second->commit_alone(second);
+}
+
+void Floor::transfer(std::size_t thread, const Work& first, const Work& second) {
   BareBranch& debit = *branches_[thread].first;
   BareBranch& credit = *branches_[thread].second;
   const auto in_both = [&](void (BareBranch::*request)()) {
@@ -64,8 +69,8 @@ void Floor::transfer(std::size_t thread, std::size_t account) {
     debit.wait();
     credit.wait();
   };
-  debit.work(account, -1);
-  credit.work(account, 1);
+  debit.work(first);
+  credit.work(second);
   in_both(&BareBranch::send_prepare);
   if (logs_decisions_) log_.append(fmt::format("commit {:>24}\n", thread));
   in_both(&BareBranch::send_commit);

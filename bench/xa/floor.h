@@ -48,8 +48,10 @@ class Floor {
   // Opens two connections per thread. Unless `is_parallel`, a thread waits for one database before it calls the other.
   Floor(Accounts& from, Accounts& to, std::size_t threads, const std::string& dir, bool is_parallel);
 
-  // Moves one unit, and returns once both databases have committed.
-  void transfer(std::size_t thread, std::size_t account);
+  // Returns once both databases have committed.
+  void transfer(std::size_t thread, const Work& first, const Work& second);
+  // Commits in one database and then in the other, as an application without a coordinator does.
+  void transfer_non_atomically(std::size_t thread, const Work& first, const Work& second);
   [[nodiscard]] std::uint64_t log_records() const { return log_.records(); }
 
  private:

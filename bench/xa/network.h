@@ -21,7 +21,6 @@ class Network {
   Network(const Network&) = delete;
   Network& operator=(const Network&) = delete;
 
-  [[nodiscard]] bool is_direct() const { return is_direct_; }
   [[nodiscard]] std::chrono::microseconds round_trip() const { return round_trip_; }
   // Applies to existing connections too.
   void set_round_trip(std::chrono::microseconds round_trip) { round_trip_ = round_trip; }

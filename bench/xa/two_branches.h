@@ -1,4 +1,4 @@
-// The driver of the xa benchmarks: compares two-branch transactions through Vow with the floor (floor.h).
+// The driver of the xa benchmarks: compares two-branch transactions through Vow with the other sides (environment.h).
 #pragma once
 
 #include <memory>
@@ -14,6 +14,8 @@ struct TwoBranchesOptions {
   std::size_t rounds;
   std::size_t threads;
   bool is_floor_parallel;
+  std::string only;      // the names of the variants to run, or empty for all
+  std::string atomikos;  // its class path, or empty to omit it
   std::string json;
   Network network;
 

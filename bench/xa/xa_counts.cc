@@ -18,6 +18,12 @@ constexpr std::size_t many_threads = 16;
 // Much longer than all other costs of a transaction.
 constexpr std::chrono::milliseconds long_round_trip{200};
 constexpr int max_attempts = 10;
+// Slower code shares fewer requests to the coordinator, and holds its mutexes for longer.
+#ifdef __OPTIMIZE__
+constexpr int max_system_calls = 45;
+#else
+constexpr int max_system_calls = 48;
+#endif
 
 // Runs `count` transactions on each thread, and returns the median of their latencies in seconds.
 double run_transactions(const Side& side, std::size_t threads, std::uint64_t count) {
@@ -53,7 +59,7 @@ class Counts {
       return;
     }
 
-    constexpr std::uint64_t transactions = 160;
+    constexpr std::uint64_t transactions = 480;
     constexpr int for_the_databases = 16;  // a write and a read for each request
     add(name, for_the_databases, limit, [&] {
       const auto calls = count_system_calls([&] { run_transactions(side, threads, transactions / threads); });
@@ -90,8 +96,8 @@ void count_in_one_process(Counts& counts, Accounts& from, Accounts& to) {
   counts.add_round_trips("round_trips", side, many_threads, 7);
 
   counts.add_system_calls("floor_system_calls", environment.floor_side(Rows::disjoint), many_threads, 40);
-  counts.add_system_calls("one_thread_system_calls", side, 1, 94);
-  counts.add_system_calls("system_calls", side, many_threads, 70);
+  counts.add_system_calls("one_thread_system_calls", side, 1, 70);
+  counts.add_system_calls("system_calls", side, many_threads, max_system_calls);
   environment.finish();
 }
 

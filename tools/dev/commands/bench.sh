@@ -1,19 +1,24 @@
 # shellcheck shell=bash
-# ./dev bench [NAME...] [--seconds S] [--json FILE]
+# ./dev bench [NAME...] [--seconds S] [--delay-us N] [--json FILE]
 # Runs the named benchmarks, or all of them.
 #
 #   --seconds S   duration of each measurement
+#   --delay-us N  round-trip time between hosts, for xa_pg, xa_mysql and xa_mariadb
 #   --json FILE   also write the results to FILE: an object if exactly one benchmark is named, otherwise an array
 #
 # VOW_BINARY names the binary that compare, messages, sdks, seata and snapshots use, instead of building it.
 # The last line of each benchmark's output is its result as a JSON object.
 
-names=() options=() json=''
+names=() options=() delay=() json=''
 while [ $# -gt 0 ]; do
   case $1 in
-    --seconds | --json)
+    --seconds | --delay-us | --json)
       [ $# -ge 2 ] || usage_error "$1 needs a value"
-      if [ "$1" = --json ]; then json=$2; else options=(--seconds "$2"); fi
+      case $1 in
+        --seconds) options=("$1" "$2") ;;
+        --delay-us) delay=("$1" "$2") ;;
+        --json) json=$2 ;;
+      esac
       shift
       ;;
     -*) usage_error "unknown option '$1' for bench" ;;
@@ -38,6 +43,7 @@ mapfile -t known < <(cmake --build --preset release --target help | sed -n 's/^b
 known+=(compare messages seata sdks snapshots) # scripts, not targets
 for name in "${names[@]}"; do
   [[ " ${known[*]} " == *" $name "* ]] || usage_error "unknown benchmark '$name'; choose from: ${known[*]}"
+  ((${#delay[@]} == 0)) || [[ $name =~ ^xa_(pg|mysql|mariadb)$ ]] || usage_error "$name does not support --delay-us"
 done
 
 as_array=true
@@ -53,6 +59,12 @@ if [[ " ${names[*]} " =~ \ (compare|seata)\  ]]; then
   need_packages_of java
   { build_seata_clients 2.6.0 && run_maven bench/seata/pom.xml dependency:build-classpath; } || exit
 fi
+if [[ " ${names[*]} " =~ \ xa_(pg|mysql)\  ]]; then
+  need_packages_of java
+  run_maven bench/xa/atomikos/pom.xml compile dependency:build-classpath || exit
+  atomikos=$PWD/build/clients/atomikos/classes:$(<build/clients/atomikos/classpath)
+fi
+[[ " ${names[*]} " != *" xa_latency "* ]] || need_packages_of bench_compare
 if [[ " ${names[*]} " == *" sdks "* ]]; then
   { need_python_sdk test && need_go && go build -C participant-sdk/go/integration -o "$PWD/build/clients/bench-go" ./bench; } || exit
 fi
@@ -82,7 +94,11 @@ for name in "${names[@]}"; do
   [ ! -f "bench/$name/compare.py" ] || program=(python3 -B "bench/$name/compare.py")
   [ "$name" != messages ] || program[0]=$python_venv/bin/python
   [ "$name" != xa_mysql ] || program=(env "VOW_MYSQLD=${VOW_MYSQLD:-$PWD/build/mysql/mysqld}" "${program[@]}")
+  [[ ! $name =~ ^xa_(pg|mysql)$ ]] || program+=(--atomikos "$atomikos")
+  [[ ! $name =~ ^xa_(pg|mysql|mariadb)$ ]] || program+=("${delay[@]}")
+  [ "$name" != xa_latency ] || program+=(--csv build/release/bench/latency.csv)
   "${program[@]}" "${options[@]}" | tee "$output" || die "bench $name failed"
+  [ "$name" != xa_latency ] || (cd build/release/bench && gnuplot ../../../bench/xa/latency.gnuplot)
   results+=("$(tail -n 1 "$output")")
   [[ ${results[-1]} == '{'*'}' ]] || die "the last line of bench $name is not a JSON object: ${results[-1]}"
 done
