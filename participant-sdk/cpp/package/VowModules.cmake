@@ -4,11 +4,13 @@
 #   vow_module(NAME DEBIAN package PKG_CONFIG modules)
 #   vow_module(NAME DEBIAN package PACKAGE find_package-arguments LINKS targets PC_LIBS linker-flags)
 #
+# A pkg-config package requires only the first of its modules, because Debian's libpq.pc does not work with --static.
+#
 # A module marked WITH_LIBRARY has its own static library and requires the static core. The coordinator and
 # its tests can be built without the library of a module marked OPTIONAL.
 include(${CMAKE_CURRENT_LIST_DIR}/VowDrivers.cmake)
 
-vow_module(postgres DEBIAN libpqxx-dev PKG_CONFIG libpqxx libpq)
+vow_module(postgres DEBIAN libpqxx-dev PKG_CONFIG libpqxx libpq PC_LIBS -lpq)
 vow_module(mysql DEBIAN libmariadb-dev PKG_CONFIG libmariadb)
 vow_module(sqlite DEBIAN libsqlite3-dev PKG_CONFIG sqlite3)
 vow_module(poco DEBIAN libpoco-dev PACKAGE Poco COMPONENTS Foundation JSON Net LINKS Poco::Net Poco::JSON

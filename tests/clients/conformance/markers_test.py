@@ -305,7 +305,7 @@ class Markers(ConformanceTest):
             if channel != "coordinator":
                 return data
             if is_request:
-                requests.append(contains(MESSAGES["commit"].request, data))
+                requests.append(bool(contains(MESSAGES["commit"].request, data)))
                 return data
 
             hidden = re.sub(rb'("unfinished":)2', rb"\g<1>0", data.replace(THRIFT_UNFINISHED + b"\2", THRIFT_UNFINISHED + b"\0"))

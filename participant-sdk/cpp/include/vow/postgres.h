@@ -28,8 +28,12 @@
 #include <string>
 #include <utility>
 
-#include <libpq-fe.h>
 #include <pqxx/pqxx>
+#if __has_include(<libpq-fe.h>)
+#include <libpq-fe.h>
+#else
+#include <postgresql/libpq-fe.h>  // Debian
+#endif
 
 #include "vow/postgres/options.h"
 #include "vow/resource.h"
