@@ -200,9 +200,9 @@ class connection final : public sql::connection {
     sql::query_result output;
     output.affected_rows = static_cast<std::uint64_t>(source.affected_rows());
     for (const auto& row : source) {
-      auto& cells = output.rows.emplace_back();
+      auto& values = output.rows.emplace_back();
       for (const auto& field : row) {
-        cells.push_back(field.is_null() ? std::nullopt : std::optional<std::string>(field.c_str()));
+        values.push_back(field.is_null() ? std::nullopt : std::optional<std::string>(field.c_str()));
       }
     }
     return output;
@@ -211,10 +211,10 @@ class connection final : public sql::connection {
     sql::query_result output;
     output.affected_rows = std::strtoull(PQcmdTuples(&source), nullptr, 10);
     for (int row = 0; row < PQntuples(&source); ++row) {
-      auto& cells = output.rows.emplace_back();
+      auto& values = output.rows.emplace_back();
       for (int column = 0; column < PQnfields(&source); ++column) {
-        cells.emplace_back();
-        if (PQgetisnull(&source, row, column) == 0) cells.back() = PQgetvalue(&source, row, column);
+        values.emplace_back();
+        if (PQgetisnull(&source, row, column) == 0) values.back() = PQgetvalue(&source, row, column);
       }
     }
     return output;
