@@ -132,10 +132,13 @@ RowStates look_up_rows(ParticipantDatabase& database, std::span<const ExpectedRo
   };
   read(fmt::format("select xid, branch, nonce, state from vow_branch where xid in ('{}')",
                    fmt::join(xids, "','")));
+
+  // The range is redundant, but without it PostgreSQL scans the whole table for each page of the history.
   for (const std::int64_t scope : scopes) {
-    read(fmt::format(
-        "select xid, branch, nonce, 'committed' from vow_xa where scope = {} and deadline in ({})", scope,
-        fmt::join(deadlines, ",")));
+    read(
+        fmt::format("select xid, branch, nonce, 'committed' from vow_xa "
+                    "where scope = {} and deadline between {} and {} and deadline in ({})",
+                    scope, *deadlines.begin(), *deadlines.rbegin(), fmt::join(deadlines, ",")));
   }
   return states;
 }
