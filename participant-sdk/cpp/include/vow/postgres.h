@@ -167,7 +167,9 @@ class connection final : public sql::connection {
 
   // Only libpqxx's class for large objects reveals the connection of libpq.
   struct libpq_access : pqxx::largeobject {
-    static PGconn* connection_of(const work& transaction) { return raw_connection(transaction); }
+    static PGconn* connection_of(const work& transaction) {
+      return static_cast<PGconn*>(raw_connection(transaction));
+    }
   };
 #pragma GCC diagnostic pop
 
