@@ -19,7 +19,7 @@ import javax.sql.XADataSource;
 import org.postgresql.xa.PGXADataSource;
 
 /**
- * The transfers of the xa benchmarks through Atomikos, with its default settings and one pooled connection per thread.
+ * The transfers of the xa benchmarks through Atomikos, with one pooled connection per thread and a higher max_actives.
  *
  * <p>Each line of the input describes an interval. The response is a line with the number of transfers, their rate, and
  * their latencies in microseconds.
