@@ -6,9 +6,10 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-SDKS = ("cpp", "python", "go")
-# No table is generated for the errors that only stateless participants raise.
-STATELESS = "stateless"
+FULL_SDKS = ("cpp", "python", "go")
+STATELESS_SDKS = ("java",)
+SDKS = (*FULL_SDKS, *STATELESS_SDKS)
+STATELESS = "stateless"  # in `sdks`, stands for all of STATELESS_SDKS
 DATABASES = ("postgres", "mysql", "sqlite")
 OUTCOMES = ("rolled_back", "unknown", "committed")
 CLASSES = ("error", "rolled_back", "conflict", "service_error", "outcome_unknown", "unavailable", "misuse",
@@ -177,9 +178,11 @@ def read_entry(table, code, chapter):
 def read_error(table, code, terms, earlier_errors):
     error_id = table.take("id")
     table.require(ERROR_ID.fullmatch(error_id), f"'{error_id}' must look like lock_held or postgres.begin_failed")
-    sdks = table.take("sdks", list, list(SDKS))
+    sdks = table.take("sdks", list, list(FULL_SDKS))
     known = (*SDKS, STATELESS)
     table.require(sdks and all(sdk in known for sdk in sdks), f"'sdks' must list some of {', '.join(known)}")
+    if table.take("stateless", bool, False) or STATELESS in sdks:
+        sdks = [*sdks, *STATELESS_SDKS]
 
     if like := table.take("like", str, ""):
         original = next((error for error in earlier_errors if error.id == like), None)

@@ -1,4 +1,4 @@
-"""Renders the catalog as C++, Go, Python and Markdown. Each renderer yields the lines of one file.
+"""Renders the catalog as C++, Go, Python, Java and Markdown. Each renderer yields the lines of one file.
 
 Strings are never wrapped, so that a search finds them and the output depends on no formatter.
 """
@@ -25,7 +25,7 @@ SPELLINGS = {"postgres": "Pg", "mysql": "MySQL", "sqlite": "SQLite", "xa": "XA",
 
 
 def quote(text):
-    """Returns a string literal that is valid in all three languages."""
+    """Returns a string literal that is valid in all these languages."""
     return json.dumps(text, ensure_ascii=False)
 
 
@@ -207,6 +207,43 @@ def python(catalog):
     yield "}"
 
 
+JAVA_HEADER = f"""\
+// {NOTICE}
+package vow.internal;
+
+import static vow.Outcome.ROLLED_BACK;
+import static vow.Outcome.UNKNOWN;
+
+/** The errors that this SDK raises. */
+public final class Errors {{
+  private Errors() {{}}
+"""
+
+
+def java_template(code, error_class, outcome, retryable, message, remedy):
+    fields = [quote(code), quote(error_class), outcome.upper(), str(retryable).lower()]
+    texts = (quote(PLACEHOLDER.sub("{}", text)) for text in (message, remedy))
+    return "new ErrorTemplate({},\n        {},\n        {})".format(comma_separated(fields), *texts)
+
+
+def java(catalog):
+    yield JAVA_HEADER
+
+    for error in catalog.errors_of("java"):
+        template = java_template(error.code, error.error_class, error.outcome, error.retryable,
+                                 error.message["java"], error.remedy["java"])
+        yield f"  public static final ErrorTemplate {error.id.replace('.', '_').upper()} = {template};"
+
+    yield "\n  /** Returns the error for an error number of MySQL. */"
+    yield "  public static ErrorTemplate mysql(int number) {\n    return switch (number) {"
+    for error in catalog.mysql_errors:
+        label = f"case {comma_separated(error.numbers)}" if error.numbers else "default"
+        message = "{} failed: " + error.cause["java"] + " ({})"
+        template = java_template(error.code, "error", "rolled_back", error.retryable, message, error.remedy["java"])
+        yield f"      {label} -> {template};"
+    yield "    };\n  }\n}"
+
+
 def markdown(catalog):
     yield "# Errors\n"
     yield ("Error messages contain a code, which is never reused. `vow explain CODE` prints the entries of this page. "
@@ -238,6 +275,7 @@ def render(catalog):
         "participant-sdk/cpp/support/error_catalog.h": cpp_core(catalog),
         "participant-sdk/cpp/databases/mysql/server_errors.cc": cpp_mysql_errors(catalog),
         "participant-sdk/go/internal/errs/catalog.go": go(catalog),
+        "participant-sdk/java/core/src/main/java/vow/internal/Errors.java": java(catalog),
         "participant-sdk/python/src/vow/_catalog.py": python(catalog),
     }
     for database in DATABASES:

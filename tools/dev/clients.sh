@@ -41,6 +41,7 @@ build_sdk_programs() { # PRESET TEST_PRESET
     required_step "build the payments example" need_program VOW_SHOP_PAYMENTS "$1" examples/order-payment/shop-payments || return
   fi
   if selects_sdk Python || selects '^python_sdk\.'; then need_python_sdk test; fi
+  if selects_sdk Java; then required_step "build the Java conformance program" build_java_sdk || return; fi
   if selects_sdk Go || selects '^go_sdk\.'; then
     need_go
     required_step "build the Go conformance program" build_go_program
@@ -66,7 +67,7 @@ test_clients() { # dev|quick|release FILTER
   # Install first, so that sudo does not prompt after a long build.
   if selects_sdk Python || selects '^python_sdk\.'; then need_packages_of python; fi
   if selects_sdk Go || selects '^go_sdk\.'; then need_packages_of go; fi
-  if selects '^(seata|mixed)\.' || selects_guide Java || selects_kafka "$1"; then need_packages_of java; fi
+  if selects '^(seata|mixed|java_sdk)\.' || selects_sdk Java || selects_guide Java || selects_kafka "$1"; then need_packages_of java; fi
   if [ "$1" != quick ] && selects '^agents\.binlog_test\.OnlineSchemaChange\.'; then need_packages_of schema_change; fi
   if selects_guide Python; then need_python_sdk test; fi
   if selects_guide Go; then need_go; fi

@@ -45,8 +45,16 @@ ADAPTERS = (
     Sdk("AsyncpgPython", (*PYTHON_BANK, "asyncpg", "aiomysql")),
 )
 
+# These flags shorten a start, which the tests repeat many times.
+JVM_FLAGS = ("-Xms256m", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions",
+             "-XX:-BytecodeVerificationRemote")
+JAVA_BANK = os.environ.get("VOW_JAVA_BANK", ROOT / "build/java/vow-conformance")
+JAVA = Sdk("Java", ("java", *JVM_FLAGS, "-cp", f"{JAVA_BANK}/*:{JAVA_BANK}/dependency/*", "vow.conformance.Bank"),
+           is_stateless=True)
+
 # These run only the scenarios in stateless/.
 STATELESS_SDKS = (
     Sdk("StatelessPython", (BUILD / "venv/bin/python", "-B", ROOT / "tests/clients/conformance/stateless/bank.py"),
         is_stateless=True, is_ambient=False),
+    JAVA,
 )

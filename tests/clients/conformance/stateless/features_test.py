@@ -120,7 +120,11 @@ class Features(StatelessTest):
     @on_each_database
     def test_step_that_commits_by_itself_is_not_repeated(self, bank, _, service):
         step = Step(bank, service)
-        self.assertEqual(step.execute("first", sql=["COMMIT"])[0], 500)
+        status, body = step.execute("first", sql=["COMMIT"])
+        self.assertEqual(status, 500)
+        if self.sdk.is_ambient:  # It rejects the statement, so only the driver's own connection can commit.
+            self.assertEqual((b"VOW-5004" in body, step.effects()), (True, []))
+            self.assertEqual(step.execute("first", sql=["-- unwrapped\nCOMMIT"])[0], 500)
 
         self.assertIn(b"VOW-5033", step.execute("second")[1])
         self.assertEqual(step.effects(), ["first"])

@@ -1,19 +1,22 @@
 """The scenarios of the full protocol that need neither a session nor TCC, run with each stateless SDK."""
-from conformance import crashes_test, markers_test, propagation_test, standby_test, transactions_test
+from conformance import crashes_test, markers_test, mistakes_test, propagation_test, standby_test, transactions_test
 from conformance.fixture import nightly
 from conformance.registered import initiator_test, service_test
+from conformance.sdks import STATELESS_SDKS
 from conformance.stateless.scenarios import StatelessTest, for_each_stateless_sdk
 
+AMBIENT_SDKS = [sdk for sdk in STATELESS_SDKS if sdk.is_ambient]
 
-def inherit(module, name, quick=(), others=()):
+
+def inherit(module, name, quick=(), others=(), sdks=STATELESS_SDKS):
     """Defines a test class for each stateless SDK, with the listed tests of a class of scenarios."""
-    scenarios = getattr(module, f"{name}Cpp").__base__
+    scenarios = getattr(module, f"{name}Go").__base__
     members = dict.fromkeys(member for member in dir(scenarios) if member.startswith("test_"))
     members |= {f"test_{test}": getattr(scenarios, f"test_{test}") for test in quick}
     members |= {f"test_{test}": nightly(getattr(scenarios, f"test_{test}")) for test in others}
 
     selection = type(name, (StatelessTest, scenarios), members | {"__module__": __name__})
-    for_each_stateless_sdk(selection if quick else nightly(selection))
+    for_each_stateless_sdk(selection if quick else nightly(selection), sdks=sdks)
 
 
 inherit(transactions_test, "Transactions",
@@ -33,6 +36,13 @@ inherit(propagation_test, "Propagation",
         others=["expected_error_commits_the_other_work", "ignored_failure_prevents_the_commit_with_its_own_error",
                 "ignored_transient_failure_is_retried", "duplicate_of_a_nested_call_fails_as_retryable",
                 "unused_handler_fails", "handler_may_change_nothing_or_only_call_or_opt_out"])
+
+inherit(propagation_test, "Ambient", sdks=AMBIENT_SDKS,
+        others=["untrusted_caller_is_rejected", "unlisted_host_gets_no_request", "nested_function_shares_the_outcome",
+                "third_party_is_called_without_the_transaction", "transient_error_replaces_the_status_of_the_handler"])
+
+inherit(mistakes_test, "Mistakes", sdks=AMBIENT_SDKS,
+        others=["branch_on_mysql_is_read_committed", "commit_in_a_script_is_rejected_or_reported"])
 
 inherit(markers_test, "Markers",
         others=["marker_shares_the_outcome_of_its_branch", "manual_rollback_is_not_confirmed_as_a_commit",

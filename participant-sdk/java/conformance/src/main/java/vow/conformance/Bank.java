@@ -1,0 +1,86 @@
+package vow.conformance;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import java.net.URI;
+import java.time.Duration;
+import java.util.Locale;
+import java.util.Map;
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.context.annotation.Bean;
+import org.springframework.http.ResponseEntity;
+import org.springframework.web.bind.annotation.PostMapping;
+import org.springframework.web.bind.annotation.RequestBody;
+import org.springframework.web.bind.annotation.RestController;
+import vow.TransactionOptions;
+import vow.Vow;
+import vow.VowException;
+import vow.spring.web.TrustedCallers;
+
+/** The conformance program, which tests/clients/conformance/README.md specifies. */
+@RestController
+@SpringBootApplication(proxyBeanMethods = false)
+public class Bank {
+  private final Vow vow;
+  private final Worker worker;
+
+  Bank(Vow vow, Worker worker) {
+    this.vow = vow;
+    this.worker = worker;
+  }
+
+  public static void main(String[] arguments) {
+    // The JDK's client would repeat a GET whose connection closes.
+    System.setProperty("jdk.httpclient.redirects.retrylimit", "1");
+
+    URI database = URI.create(System.getenv("BANK_DATABASE"));
+    SpringApplication.run(Bank.class, "--spring.datasource.username=" + database.getUserInfo(),
+        "--spring.datasource.url=jdbc:%s://%s:%d%s".formatted(
+            database.getScheme(), database.getHost(), database.getPort(), database.getPath()));
+  }
+
+  @Bean
+  static TrustedCallers trustedCallers() {
+    return request -> request.getHeader("bank-untrusted") == null;
+  }
+
+  @PostMapping("/run")
+  Map<String, String> run(@RequestBody JsonNode request) {
+    JsonNode work = request.get("work");
+    var options = TransactionOptions.named("bank")
+        .withTimeout(Duration.ofMillis(request.get("timeout_ms").asLong()))
+        .withAttempts(request.get("attempts").asInt())
+        .withRegistered(request.path("registered").asBoolean());
+
+    try {
+      return Map.of("outcome", "committed", "xid", vow.call(options, () -> {
+        worker.run(work);
+        return work.size() == 1 && work.has("xa") ? "" : vow.current().orElseThrow().xid();
+      }));
+    } catch (VowException error) {
+      return Map.of("outcome", error.outcome().name().toLowerCase(Locale.ROOT), "code", error.code(),
+          "remedy", error.remedy(), "message", error.getMessage());
+    } catch (RuntimeException error) {
+      return Map.of("outcome", "rolled_back", "code", "", "remedy", "", "message", error.toString());
+    }
+  }
+
+  @PostMapping({"/serve", "/serve/unused"})
+  ResponseEntity<Void> serve(@RequestBody JsonNode work) {
+    Worker.ignoringErrorsIf(work.path("catch").asBoolean(), () -> worker.run(work));
+    return ResponseEntity.status(work.path("status").asInt(200)).build();
+  }
+
+  @PostMapping("/step")
+  ResponseEntity<Object> step(@RequestBody JsonNode request) {
+    worker.execute(request.get("execute"));
+    return request.get("refuse").asBoolean()
+        ? ResponseEntity.status(422).body(Map.of("reason", "refused"))
+        : ResponseEntity.status(201).body(request.get("compensate"));
+  }
+
+  @PostMapping("/compensation")
+  void compensate(@RequestBody JsonNode request) {
+    worker.execute(request.get("input").get("compensate"));
+  }
+}

@@ -1,0 +1,13 @@
+package vow;
+
+/** An integration with a framework that keeps state of its own for each transaction, as Spring does. */
+public interface Framework {
+  /**
+   * Suspends the thread's transaction, and runs the work in the given one, or in none if that is null. Commits through
+   * {@link JtaManager} if the work returns, and rolls back if it throws.
+   */
+  <T, E extends Exception> T within(Transaction transaction, Work<T, E> work) throws E;
+
+  /** Sends the changes that an ORM still holds to the databases. */
+  default void flush() {}
+}

@@ -1,0 +1,231 @@
+package vow;
+
+import static vow.internal.Coordinator.CALL_TIMEOUT;
+
+import com.fasterxml.jackson.databind.node.ArrayNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import vow.database.Branch;
+import vow.database.Database;
+import vow.database.XaBranch;
+import vow.internal.Deadline;
+import vow.internal.Errors;
+import vow.internal.Json;
+import vow.internal.Names;
+import vow.internal.Request;
+import vow.internal.Response;
+import vow.internal.Response.Verdict;
+
+/** One attempt at a transaction that this process has begun, and whose outcome it requests. */
+final class InitiatedTransaction extends Transaction {
+  /** The time for which a caller waits until it can read its own writes. */
+  static final Duration WAIT_FINISHED = Duration.ofSeconds(5);
+  private static final int MAX_SAGAS = 16;
+
+  final List<ObjectNode> sagas = new ArrayList<>();
+
+  /** True once any party besides one branch may know the transaction, which rules out a local commit. */
+  private volatile boolean needsTwoPhases;
+  private boolean hasRequestedCommit;
+  private Outcome outcome = Outcome.UNKNOWN;
+
+  /** A local transaction has no deadline by default, and leaves the settings of its connection unchanged. */
+  InitiatedTransaction(Vow vow, TransactionOptions options, boolean isLocal) {
+    super(vow, options, Names.ROOT_PATH, isLocal);
+    if (options.timeout() != null || !isLocal) {
+      deadline = Deadline.after(timeout());
+    }
+  }
+
+  @Override
+  public boolean isJoined() {
+    return false;
+  }
+
+  /** Begins a registered transaction, which exists at the coordinator before any work. */
+  void register() {
+    ObjectNode request = Json.object().put("timeout_ms", timeout().toMillis()).put("name", name());
+    xid = begin(Request.post("/v1/registered", request));
+    needsTwoPhases = true;
+  }
+
+  /** Returns the ID that the saga will have. */
+  String addSaga(ObjectNode saga) {
+    if (isRegistered()) {
+      throw Errors.REGISTERED_SAGA.with();
+    }
+    if (sagas.size() == MAX_SAGAS) {
+      throw Errors.BAD_OPTIONS.with("a transaction can start at most " + MAX_SAGAS + " sagas", "use several transactions");
+    }
+
+    String id = sagas.isEmpty() ? xid() : xid() + "." + sagas.size();
+    sagas.add(saga);
+    return id;
+  }
+
+  /** Returns whether the transaction has ended and can never commit. */
+  boolean isRolledBack() {
+    return outcome == Outcome.ROLLED_BACK;
+  }
+
+  /**
+   * Rolls back a registered transaction. Until that has finished, the writes of a Seata service may be visible, so no
+   * attempt may follow.
+   */
+  void awaitRollback(Exception cause, boolean willRetry) {
+    ObjectNode request = describe(Json.object()).put("wait_finished_ms", WAIT_FINISHED.toMillis());
+    Deadline until = Deadline.after(willRetry ? timeout() : WAIT_FINISHED);
+    Verdict verdict = vow.coordinator.send(Request.post(xid, "rollback", request), until, response ->
+        response.verdict() == Verdict.COMMITTED || response.verdict() == Verdict.ROLLED_BACK && !response.hasUnfinishedBranches())
+        .verdict();
+
+    if (verdict == Verdict.COMMITTED) {
+      throw fail(Errors.COMMITTED_BY_OTHER.with(name(), cause));
+    }
+    if (verdict != Verdict.ROLLED_BACK && willRetry) {
+      throw fail(Errors.ROLLBACK_UNFINISHED.with(name(), cause));
+    }
+  }
+
+  @Override
+  void requireTwoPhase() {
+    super.requireTwoPhase();
+    needsTwoPhases = true;
+  }
+
+  @Override
+  String requireXid() {
+    if (xid == null) {
+      int seconds = (deadline.remainingMillis() + 999) / 1000;
+      xid = begin(Request.post("/v1/transactions", Json.object().put("timeout_s", seconds)));
+    }
+    return xid;
+  }
+
+  @Override
+  String xidForBranch(Database database) throws SQLException {
+    // The request precedes the wait for the pool, so that an outage of the coordinator occupies no connection.
+    return !isLocal() && !options.isReadOnly() && database.needsXidToBegin() ? requireXid() : xid;
+  }
+
+  @Override
+  void complete() {
+    if (!needsTwoPhases) {
+      commitLocally();
+      return;
+    }
+
+    branches.prepare();
+    if (isRegistered()) {
+      voteAsRegistered();
+    } else if (calls.allPreparations().isEmpty() && sagas.isEmpty()) {
+      return;
+    }
+
+    span("vow.decision", "vow.name", name(), "committed", () -> {
+      requestCommit();
+      return null;
+    });
+  }
+
+  @Override
+  void abandon() {
+    branches.rollBack();
+
+    // Called services hold their locks until the coordinator knows. A registered rollback follows in awaitRollback().
+    if (calls.count() > 0 && !hasRequestedCommit && !isRegistered()) {
+      requestRollback();
+    }
+  }
+
+  @Override
+  void deliver(Outcome result) {
+    outcome = result;
+    super.deliver(result);
+  }
+
+  private Duration timeout() {
+    return options.timeout() == null ? vow.timeout : options.timeout();
+  }
+
+  private String begin(Request request) {
+    Response response = vow.sendFirst(name(), request);
+    if (!Names.XID.matcher(response.text("xid")).matches()) {
+      throw response.toError(name());
+    }
+    return response.text("xid");
+  }
+
+  /** There are several branches only if they are read-only. */
+  private void commitLocally() {
+    for (Branch branch : branches.list) {
+      requireTime(branch.database().name(), "commit");
+      branch.commit();
+    }
+  }
+
+  private void voteAsRegistered() {
+    Response refusal = branches.vote(deadline.plus(CALL_TIMEOUT));
+    if (refusal == null) {
+      return;
+    }
+
+    boolean hasError = refusal.verdict() == Verdict.ROLLED_BACK || refusal.verdict().isRejection();
+    throw hasError ? refusal.toError(name()) : Errors.DEADLINE_PASSED.with(name(), "vote");
+  }
+
+  private void requestCommit() {
+    Request request = Request.post(xid, "commit", commitRequest());
+    hasRequestedCommit = true;
+    Response response = vow.coordinator.send(request, deadline.plus(vow.outcomeTimeout));
+
+    // An earlier attempt may have been accepted, so only a rollback settles a rejected commit.
+    Verdict verdict = response.verdict();
+    if (verdict.isRejection()) {
+      verdict = requestRollback() == Verdict.ROLLED_BACK ? Verdict.ROLLED_BACK : Verdict.NO_RESPONSE;
+    }
+
+    switch (verdict) {
+      case COMMITTED, NOTHING_TO_COMMIT -> { }
+      case ROLLED_BACK -> {
+        branches.voters().forEach(XaBranch::onRolledBack);
+        throw response.toError(name());
+      }
+      case FORGOTTEN -> throw response.toError(name());
+      default -> throw Errors.IN_DOUBT.with(name(), response.verdict().isRejection() ? response.describe() : request.lastFailure());
+    }
+  }
+
+  private Verdict requestRollback() {
+    VowException cause = failure();
+    String reason = cause == null ? "the application has failed" : cause.code() + ": " + cause.detail();
+    ObjectNode request = describe(Json.object()).put("reason", Names.truncate(reason, 256));
+    return vow.coordinator.send(Request.post(xid, "rollback", request), Deadline.after(CALL_TIMEOUT)).verdict();
+  }
+
+  private ObjectNode commitRequest() {
+    ObjectNode request = describe(Json.object()).put("wait_finished_ms", WAIT_FINISHED.toMillis());
+    ArrayNode preparations = request.putArray("preparations");
+    if (isRegistered()) { // Its commit covers every branch that has voted.
+      return request;
+    }
+
+    for (Names.Preparation preparation : calls.allPreparations()) {
+      preparations.addObject().put("branch", preparation.branch()).put("nonce", preparation.nonce());
+    }
+    request.putArray("sagas").addAll(sagas);
+
+    ArrayNode votes = request.putArray("votes");
+    for (XaBranch branch : branches.voters()) {
+      votes.add(branch.takeVote().put("xid", xid));
+    }
+    return request;
+  }
+
+  private ObjectNode describe(ObjectNode request) {
+    return vow.addTraceparent(request.put("name", name()));
+  }
+}

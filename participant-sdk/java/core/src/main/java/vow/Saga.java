@@ -1,0 +1,32 @@
+package vow;
+
+import vow.internal.Json;
+
+/**
+ * A saga to start. Begin with {@link #of} or {@link #named}.
+ *
+ * @param definition the definition as JSON, or the name of a saga as code as a JSON string
+ * @param input a map, a record or any other value that Jackson can convert to JSON; may be null
+ * @param key the idempotency key, or null; a start in a transaction needs none
+ */
+public record Saga(String definition, Object input, String key) {
+  /** {@return a saga with this definition, which is JSON} */
+  public static Saga of(String definition) {
+    return new Saga(definition, null, null);
+  }
+
+  /** {@return a saga as code, which a service in another language runs} */
+  public static Saga named(String name) {
+    return of(Json.from(name).toString());
+  }
+
+  /** {@return a copy with an input} */
+  public Saga withInput(Object value) {
+    return new Saga(definition, value, key);
+  }
+
+  /** {@return a copy with a key, so that a repeated start returns the first saga} */
+  public Saga withKey(String value) {
+    return new Saga(definition, input, value);
+  }
+}

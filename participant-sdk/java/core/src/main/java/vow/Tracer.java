@@ -1,0 +1,18 @@
+package vow;
+
+import java.util.Map;
+
+/** An integration with a library for traces or metrics. Its failures do not affect a transaction. */
+public interface Tracer {
+  /** Starts a span, and makes it the thread's current one. {@return the span, or null to skip it} */
+  Span start(String name, Map<String, String> attributes);
+
+  /** {@return the header traceparent for the thread's current span, or null} */
+  String traceparent();
+
+  /** A span that has started. */
+  interface Span {
+    /** Adds the attributes, and ends the span. */
+    void end(Map<String, String> attributes);
+  }
+}

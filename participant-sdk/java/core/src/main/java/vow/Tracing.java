@@ -1,0 +1,54 @@
+package vow;
+
+import static java.lang.System.Logger.Level.WARNING;
+
+import java.util.HashMap;
+import java.util.Locale;
+import java.util.Map;
+import java.util.function.Supplier;
+import java.util.regex.Pattern;
+
+/** The SDK's spans. The tracer may be null. */
+record Tracing(Tracer tracer) {
+  private static final Pattern TRACEPARENT = Pattern.compile("00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}");
+
+  /** Runs the work in a span, whose outcome is {@code success} unless the work throws. The xid may be null. */
+  <T, E extends Exception> T span(
+      String span, Map<String, String> attributes, Supplier<String> xid, String success, Work<T, E> work) throws E {
+    Tracer.Span started = tracer == null ? null : guarded(() -> tracer.start(span, attributes));
+    if (started == null) {
+      return work.call();
+    }
+
+    Map<String, String> results = new HashMap<>(Map.of("vow.outcome", success));
+    try {
+      return work.call();
+    } catch (Exception error) {
+      Outcome outcome = error instanceof VowException own ? own.outcome() : Outcome.ROLLED_BACK;
+      results.put("vow.outcome", span.equals("vow.prepare") ? "failed" : outcome.name().toLowerCase(Locale.ROOT));
+      results.put("error.type", error instanceof VowException own ? own.code() : error.getClass().getName());
+      throw error;
+    } finally {
+      results.computeIfAbsent("vow.xid", key -> xid.get());
+      guarded(() -> {
+        started.end(results);
+        return null;
+      });
+    }
+  }
+
+  /** Returns the context of the current span, or null. */
+  String traceparent() {
+    String value = tracer == null ? null : guarded(tracer::traceparent);
+    return value != null && TRACEPARENT.matcher(value).matches() ? value : null;
+  }
+
+  private static <T> T guarded(Supplier<T> action) {
+    try {
+      return action.get();
+    } catch (RuntimeException error) {
+      Vow.LOG.log(WARNING, "the tracer has failed", error);
+      return null;
+    }
+  }
+}

@@ -1,0 +1,337 @@
+package vow;
+
+import static java.lang.System.Logger.Level.ERROR;
+
+import jakarta.transaction.Status;
+import jakarta.transaction.Synchronization;
+import java.net.URI;
+import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
+import vow.database.Branch;
+import vow.database.Database;
+import vow.internal.Deadline;
+import vow.internal.Errors;
+import vow.internal.Names;
+
+/**
+ * This process's part of a transaction, which {@link Vow#current} returns. It belongs to one thread; only its calls may
+ * run on others.
+ */
+public abstract sealed class Transaction permits InitiatedTransaction, JoinedTransaction, StepTransaction {
+  /*
+   *   ACTIVE --commit()--> ENDING --complete()--> FINISHED     A failure of complete() leads to abandon() too.
+   *      \---rollBack()--> ENDING --abandon()---> FINISHED
+   *
+   * Only an ACTIVE transaction takes work. It stays ACTIVE while the synchronizations flush.
+   */
+  private enum State { ACTIVE, ENDING, FINISHED }
+
+  final Vow vow;
+  final TransactionOptions options;
+  final String path;
+  final Branches branches;
+  final Calls calls = new Calls(this);
+  final List<Consumer<Outcome>> listeners = new ArrayList<>();
+  final List<Synchronization> synchronizations = new CopyOnWriteArrayList<>();
+
+  volatile String xid; // null until it is needed
+  volatile Deadline deadline; // null for a local transaction without a timeout
+  volatile boolean isRollbackOnly;
+
+  private volatile State state = State.ACTIVE;
+  private final AtomicReference<VowException> failure = new AtomicReference<>();
+  private volatile boolean isLocal;
+  private Future<?> timer;
+
+  Transaction(Vow vow, TransactionOptions options, String path, boolean isLocal) {
+    this.vow = vow;
+    this.options = options;
+    this.path = path;
+    this.isLocal = isLocal;
+    this.branches = new Branches(this);
+  }
+
+  /** {@return the name of the transaction, or of the request that has joined it} */
+  public String name() {
+    return options.name();
+  }
+
+  /** {@return the ID of the transaction} It may need the coordinator, and rules out a commit in one phase. */
+  public String xid() {
+    return guarded(() -> {
+      requireActive("the xid");
+      requireTwoPhase();
+      return requireXid();
+    });
+  }
+
+  /** {@return whether this is an ordinary transaction of JTA that has used at most one database, and nothing else} */
+  public boolean isLocal() {
+    return isLocal;
+  }
+
+  /** {@return whether another party decides the outcome, as for a called service or a saga step} */
+  public boolean isJoined() {
+    return true;
+  }
+
+  /** Prevents the commit. */
+  public void setRollbackOnly() {
+    isRollbackOnly = true;
+  }
+
+  /** Prevents the commit, and makes this error its result unless there is an earlier one. {@return the error} */
+  public VowException fail(VowException error) {
+    error.attachXid(xid);
+    failure.compareAndSet(null, error);
+    return error;
+  }
+
+  /** Runs the callback outside the transaction, once it has committed. A crash loses it, and its failure is logged. */
+  public void afterCommit(Runnable callback) {
+    afterCompletion(outcome -> {
+      if (outcome == Outcome.COMMITTED) {
+        callback.run();
+      }
+    });
+  }
+
+  /** Passes the outcome to the listener. A called service learns it only after its response, on another thread. */
+  public void afterCompletion(Consumer<Outcome> listener) {
+    if (state == State.FINISHED) {
+      throw Errors.TRANSACTION_FINISHED.with("a callback");
+    }
+    listeners.add(listener);
+  }
+
+  /** Lets the calls of the work end with one of these 4xx statuses, without preventing the commit. */
+  public <T, E extends Exception> T expecting(List<Integer> statuses, Work<T, E> work) throws E {
+    return calls.expecting(statuses, work);
+  }
+
+  /** {@return whether a request to this URI must either be a call of the transaction, or fail} */
+  public boolean includes(URI uri) {
+    return !isLocal || vow.isParticipant(uri);
+  }
+
+  /**
+   * Begins a call to another service, for an integration with an HTTP client.
+   *
+   * @return the call, or null if the request is not a part of the transaction
+   * @throws VowException if the transaction must not call this host
+   */
+  public Call call(URI uri) {
+    return includes(uri) ? guarded(() -> calls.begin(uri)) : null;
+  }
+
+  /** Requires at least this isolation level of JDBC. Throws if a branch has already begun at a lower one. */
+  public void requireIsolation(int level) {
+    guarded(() -> {
+      branches.requireIsolation(level);
+      return null;
+    });
+  }
+
+  /** {@return a new savepoint in all databases of this process} */
+  public Savepoint setSavepoint() {
+    return guarded(() -> {
+      requireActive("a savepoint");
+      return branches.setSavepoint();
+    });
+  }
+
+  /** Prepares or commits the work. The branches that remain after an exception go to {@link #abandon}. */
+  abstract void complete();
+
+  /** Rolls back the other parties' work, or reports the failure to them. It never throws. */
+  abstract void abandon();
+
+  /** Returns the xid, which an initiator requests at its first need. */
+  abstract String requireXid();
+
+  /** Returns the xid that a branch on this database begins with, which may be null. */
+  String xidForBranch(Database database) throws SQLException {
+    return xid;
+  }
+
+  /** Returns the outcome after {@link #complete}. */
+  Outcome outcomeOfCompletion() {
+    return Outcome.COMMITTED;
+  }
+
+  /** Notifies the listeners. */
+  void deliver(Outcome outcome) {
+    for (Consumer<Outcome> listener : listeners) {
+      try {
+        listener.accept(outcome);
+      } catch (RuntimeException error) {
+        Vow.LOG.log(ERROR, "a callback of '" + name() + "' has failed after the transaction", error);
+      }
+    }
+  }
+
+  /** Completes the transaction, or rolls it back and throws. */
+  final void commit() {
+    try {
+      flush();
+      state = State.ENDING;
+      requireCommittable();
+    } catch (RuntimeException | Error error) {
+      rollBack();
+      throw error;
+    }
+
+    vow.bind(null); // The pool must not take the SDK's own statements for the application's.
+    try {
+      complete();
+    } catch (RuntimeException | Error error) {
+      Outcome outcome = Outcome.UNKNOWN;
+      if (error instanceof VowException own) {
+        failure.set(fail(own)); // The result of the commit replaces the report of a timer that has fired meanwhile.
+        outcome = isJoined() ? Outcome.ROLLED_BACK : own.outcome();
+      }
+      end(outcome);
+      throw error;
+    }
+    finish(outcomeOfCompletion());
+  }
+
+  final void rollBack() {
+    state = State.ENDING;
+    vow.bind(null);
+    end(Outcome.ROLLED_BACK);
+  }
+
+  /** Returns the first error that prevents the commit, or null. */
+  final VowException failure() {
+    VowException first = failure.get();
+    return first != null ? first : branches.unresolvedError();
+  }
+
+  final int status() {
+    return switch (state) {
+      case ACTIVE -> isRollbackOnly ? Status.STATUS_MARKED_ROLLBACK : Status.STATUS_ACTIVE;
+      case ENDING -> Status.STATUS_PREPARING;
+      case FINISHED -> Status.STATUS_NO_TRANSACTION;
+    };
+  }
+
+  final boolean isActive() {
+    return state == State.ACTIVE;
+  }
+
+  final boolean isRegistered() {
+    return xid != null && Names.isRegistered(xid);
+  }
+
+  /** Runs a part of the SDK, whose errors prevent the commit even if the application catches them. */
+  final <T, E extends Exception> T guarded(Work<T, E> work) throws E {
+    try {
+      return work.call();
+    } catch (VowException error) {
+      throw fail(error);
+    }
+  }
+
+  final void requireActive(String subject) {
+    if (state != State.ACTIVE) {
+      throw Errors.TRANSACTION_FINISHED.with(subject);
+    }
+  }
+
+  final void requireTime(String resource, String action) {
+    if (deadline != null && deadline.hasPassed()) {
+      throw Errors.DEADLINE_PASSED.with(resource, action);
+    }
+  }
+
+  /** Admits a second party. From now on the transaction has a deadline, because others may wait for its locks. */
+  void requireTwoPhase() {
+    branches.list.forEach(Branch::requireTwoPhase);
+    isLocal = false;
+
+    if (deadline == null) {
+      deadline = Deadline.after(vow.timeout);
+      startTimer();
+    }
+  }
+
+  /** Closes the sockets of the unprepared branches at the deadline, so that a stuck thread holds no locks. */
+  final synchronized void startTimer() {
+    if (timer != null || deadline == null) {
+      return;
+    }
+
+    timer = vow.atDeadline(deadline, () -> {
+      for (Branch branch : branches.list) {
+        if (state == State.ACTIVE) {
+          fail(Errors.DEADLINE_PASSED.with(branch.database().name(), "continue"));
+        }
+        branch.abort();
+      }
+    });
+  }
+
+  final <T> T span(String span, String key, String value, String success, Work<T, RuntimeException> work) {
+    return vow.tracing.span(span, Map.of(key, value), () -> xid, success, work);
+  }
+
+  private void flush() {
+    // A synchronization may register another one.
+    for (int index = 0; index < synchronizations.size() && !isRollbackOnly && failure() == null; index++) {
+      synchronizations.get(index).beforeCompletion();
+    }
+  }
+
+  private void requireCommittable() {
+    if (failure() != null) {
+      throw failure();
+    }
+    if (calls.end()) {
+      throw fail(Errors.INCOMPLETE_CALL.with(name()));
+    }
+    if (isRollbackOnly) {
+      throw fail(Errors.ROLLBACK_ONLY.with(name(), "an inner method has failed, or has marked it as rollback-only"));
+    }
+  }
+
+  private void end(Outcome outcome) {
+    try {
+      calls.end();
+      abandon();
+    } finally {
+      finish(outcome);
+    }
+  }
+
+  private void finish(Outcome outcome) {
+    branches.list.forEach(Branch::rollBack); // whatever an unexpected exception has left
+    synchronized (this) {
+      if (timer != null) {
+        timer.cancel(false);
+      }
+    }
+
+    int status = switch (outcome) {
+      case COMMITTED -> Status.STATUS_COMMITTED;
+      case ROLLED_BACK -> Status.STATUS_ROLLEDBACK;
+      case UNKNOWN -> Status.STATUS_UNKNOWN;
+    };
+    for (Synchronization synchronization : synchronizations) {
+      try {
+        synchronization.afterCompletion(status);
+      } catch (RuntimeException error) {
+        Vow.LOG.log(ERROR, "a synchronization of '" + name() + "' has failed after the transaction", error);
+      }
+    }
+
+    state = State.FINISHED;
+    deliver(outcome);
+  }
+}

@@ -1,0 +1,274 @@
+package vow;
+
+import static java.lang.System.Logger.Level.WARNING;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.net.URI;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.Future;
+import java.util.concurrent.ScheduledExecutorService;
+import javax.sql.DataSource;
+import vow.database.Database;
+import vow.internal.Coordinator;
+import vow.internal.Deadline;
+import vow.internal.Errors;
+import vow.internal.Hosts;
+import vow.internal.Names;
+import vow.internal.Outcomes;
+import vow.internal.Request;
+import vow.internal.Response;
+import vow.internal.Response.Verdict;
+import vow.internal.ServedPaths;
+import vow.internal.Timers;
+
+/**
+ * The client of a Vow cluster. An application has one, which all threads share. Spring Boot's starter provides it as a
+ * bean. Without Spring:
+ *
+ * <pre>{@code
+ * Vow vow = Vow.builder().build();
+ * DataSource orders = vow.enlist("orders", ordersPool);
+ * DataSource stock = vow.enlist("stock", stockPool);
+ *
+ * vow.run("place-order", () -> {
+ *   insertOrder(orders);
+ *   reserveItem(stock);
+ * });
+ * }</pre>
+ *
+ * <p>An agent must serve each enlisted database. The client has no thread while it is idle.
+ */
+public final class Vow implements AutoCloseable {
+  static final System.Logger LOG = System.getLogger("vow");
+
+  final Coordinator coordinator;
+  final Outcomes outcomes;
+  final Duration timeout;
+  final Duration outcomeTimeout;
+  final Hosts seataHosts;
+  final Map<String, String> callHeaders;
+  final Tracing tracing;
+  final ServedPaths servedPaths = new ServedPaths();
+  volatile Framework framework = this::within;
+
+  private final Hosts hosts;
+  private final Map<String, Resource> resources = new ConcurrentSkipListMap<>();
+  private final ThreadLocal<Transaction> bound = new ThreadLocal<>();
+  private final ScheduledExecutorService timer = Timers.create("vow-deadlines", 1);
+  private final JtaManager jta = new JtaManager(this);
+
+  Vow(VowBuilder builder) {
+    coordinator = builder.newCoordinator();
+    outcomes = new Outcomes(coordinator);
+    timeout = builder.timeout;
+    outcomeTimeout = builder.outcomeTimeout;
+    hosts = new Hosts(builder.hosts);
+    seataHosts = new Hosts(builder.seataHosts);
+    callHeaders = Map.copyOf(builder.callHeaders);
+    tracing = new Tracing(builder.tracer);
+  }
+
+  /** {@return a builder, whose defaults come from the environment} */
+  public static VowBuilder builder() {
+    return new VowBuilder(System.getenv());
+  }
+
+  /** Wraps a pool for PostgreSQL or MySQL. An agent must serve its database under this name. */
+  public Resource enlist(String name, DataSource pool) {
+    return enlist(name, pool, null);
+  }
+
+  /** Wraps a pool whose search path lacks the schema of Vow's tables. */
+  public Resource enlist(String name, DataSource pool, String schema) {
+    if (!Names.RESOURCE.matcher(name).matches() || schema != null && !schema.matches("\\w{1,64}")) {
+      throw Errors.BAD_OPTIONS.with("invalid name or schema of the resource '" + name + "'",
+          "use at most 64 letters, digits and underscores; a name may also have dots and hyphens");
+    }
+
+    var resource = new Resource(this, new Database(name, true, pool, schema));
+    if (resources.putIfAbsent(name, resource) != null) {
+      throw Errors.BAD_OPTIONS.with("the resource '" + name + "' is enlisted twice", "give each database one pool and one name");
+    }
+    return resource;
+  }
+
+  /** Wraps a pool of any database for local transactions. A transaction that uses it cannot use anything else. */
+  public DataSource local(String name, DataSource pool) {
+    return new Resource(this, new Database(name, false, pool, null));
+  }
+
+  /** {@return the enlisted resource with this name} */
+  public Resource resource(String name) {
+    Resource resource = resources.get(name);
+    if (resource == null) {
+      VowException error = Errors.BAD_OPTIONS.with("no resource is named '" + name + "'", "use one of " + resources.keySet());
+      throw current().map(transaction -> transaction.fail(error)).orElse(error);
+    }
+    return resource;
+  }
+
+  /** Runs the work in a transaction with the default options. */
+  public <E extends Exception> void run(String name, Work.Action<E> work) throws E {
+    call(TransactionOptions.named(name), () -> {
+      work.run();
+      return null;
+    });
+  }
+
+  /**
+   * Runs the work in a transaction. It commits if the work returns, and rolls back on any exception. After a transient
+   * failure, the work runs again. If the thread already has a transaction, the work joins it.
+   *
+   * @return the result of the work
+   * @throws OutcomeUnknownException if the transaction may have committed
+   * @throws VowException if Vow has rolled it back
+   */
+  public <T, E extends Exception> T call(TransactionOptions options, Work<T, E> work) throws E {
+    Transaction outer = bound();
+    if (outer == null) {
+      return new Retries(this, options).run(work);
+    }
+
+    try {
+      outer.requireIsolation(options.isolation());
+      return work.call();
+    } catch (Throwable error) {
+      outer.setRollbackOnly();
+      throw error;
+    }
+  }
+
+  /** Runs the work outside the thread's transaction. Its effects stay after a rollback, and repeat in each retry. */
+  public <T, E extends Exception> T withoutTransaction(Work<T, E> work) throws E {
+    return framework.within(null, work);
+  }
+
+  /** {@return the thread's transaction} */
+  public Optional<Transaction> current() {
+    return Optional.ofNullable(bound());
+  }
+
+  /** {@return the interface to sagas} */
+  public Sagas sagas() {
+    return new Sagas(this);
+  }
+
+  /** Waits for the outcome after an {@link OutcomeUnknownException}. It is still unknown after the timeout. */
+  public Outcome outcome(String xid, Duration wait) {
+    if (xid == null || !Names.XID.matcher(xid).matches()) {
+      throw Errors.BAD_OPTIONS.with("'" + xid + "' is not an xid", "a local commit has none; look for its changes in the database");
+    }
+    return Outcomes.of(coordinator.send(Request.outcome(xid), Deadline.after(wait)));
+  }
+
+  /** {@return the reason why the cluster is unusable, or nothing if a node responds to this client} */
+  public Optional<String> probe() {
+    Request request = Request.get("/v1/cluster", Duration.ZERO);
+    Response response = coordinator.sendOnce(request);
+    if (response.verdict() == Verdict.NO_RESPONSE) {
+      return Optional.of(request.lastFailure());
+    }
+    if (response.verdict().isRejection()) {
+      return Optional.of(response.describe());
+    }
+    return response.text("leader").isEmpty() ? Optional.of("the cluster has no leader") : Optional.empty();
+  }
+
+  /** {@return whether requests to this URI take part in transactions} */
+  public boolean isParticipant(URI uri) {
+    return hosts.contains(uri) || seataHosts.contains(uri);
+  }
+
+  /** Runs a request in its caller's transaction. Throws the exception of a handler that has no response. */
+  public void serve(Exchange exchange) throws Exception {
+    JoinedTransaction.serve(this, exchange);
+  }
+
+  /** Runs a saga step or its compensation at most once, in a local transaction of the resource. */
+  public void serveStep(Resource resource, Exchange exchange) throws Exception {
+    Transaction outer = bind(null);
+    try {
+      StepTransaction.serve(this, resource.database, exchange);
+    } finally {
+      bind(outer);
+    }
+  }
+
+  /** {@return the JTA interfaces to this client's transactions} */
+  public JtaManager jta() {
+    return jta;
+  }
+
+  /** Lets a framework begin and end the scope of each transaction. Call it before the first one. */
+  public void integrate(Framework integration) {
+    framework = integration;
+  }
+
+  /** Waits for up to 5 s for the callbacks of served requests, and closes the connections to the coordinator. */
+  @Override
+  public void close() {
+    try {
+      long lost = outcomes.drain(Deadline.after(InitiatedTransaction.WAIT_FINISHED));
+      if (lost > 0) {
+        LOG.log(WARNING, "closing before the outcome of " + lost + " transactions is known; their callbacks may not run");
+      }
+    } catch (InterruptedException interrupted) {
+      Thread.currentThread().interrupt();
+    }
+    coordinator.closeIdleConnections();
+  }
+
+  Transaction bound() {
+    return bound.get();
+  }
+
+  /** Replaces the thread's transaction, and returns the previous one. Both may be null. */
+  Transaction bind(Transaction transaction) {
+    Transaction previous = bound.get();
+    bound.set(transaction);
+    return previous;
+  }
+
+  Future<?> atDeadline(Deadline deadline, Runnable action) {
+    return timer.schedule(action, deadline.remainingMillis(), MILLISECONDS);
+  }
+
+  /** Sends a request that begins new work. Throws if the coordinator is unavailable. */
+  Response sendFirst(String name, Request request) {
+    Response response = coordinator.sendFirst(request);
+    if (response.verdict() == Verdict.NO_RESPONSE) {
+      throw Errors.NO_COORDINATOR.with(name, request.lastFailure());
+    }
+    return response;
+  }
+
+  ObjectNode addTraceparent(ObjectNode request) {
+    String traceparent = tracing.traceparent();
+    return traceparent == null ? request : request.put("traceparent", traceparent);
+  }
+
+  String anyResourceName() {
+    return resources.keySet().stream().findFirst().orElse("relay");
+  }
+
+  /** The scope of a transaction without a framework. */
+  private <T, E extends Exception> T within(Transaction transaction, Work<T, E> work) throws E {
+    Transaction outer = bind(transaction);
+    try {
+      T result = work.call();
+      if (transaction != null) {
+        transaction.commit();
+      }
+      return result;
+    } finally {
+      if (transaction != null && transaction.isActive()) {
+        transaction.rollBack();
+      }
+      bind(outer);
+    }
+  }
+}

@@ -1,0 +1,155 @@
+package vow;
+
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Supplier;
+import javax.net.ssl.SSLContext;
+import vow.internal.Coordinator;
+import vow.internal.Endpoint;
+import vow.internal.Errors;
+import vow.internal.PemFiles;
+
+/** The settings of a {@link Vow}. A token, a TLS setting or an {@code https://} endpoint enables TLS for all nodes. */
+public final class VowBuilder {
+  Duration timeout = Duration.ofSeconds(10);
+  Duration outcomeTimeout = Duration.ofSeconds(30);
+  List<String> hosts = List.of();
+  List<String> seataHosts = List.of();
+  final Map<String, String> callHeaders = new HashMap<>();
+  Tracer tracer;
+
+  private Duration coordinatorTimeout = Duration.ofSeconds(5);
+  private String endpoints;
+  private String token;
+  private Path caFile;
+  private Path certFile;
+  private Path keyFile;
+  private Supplier<SSLContext> sslContext;
+
+  VowBuilder(Map<String, String> variables) {
+    Map<String, String> environment = new HashMap<>(variables);
+    environment.values().removeIf(String::isEmpty);
+
+    endpoints = environment.getOrDefault("VOW_ENDPOINTS", "127.0.0.1");
+    token = environment.get("VOW_TOKEN");
+    caFile = path(environment.get("VOW_CA_FILE"));
+    certFile = path(environment.get("VOW_CERT_FILE"));
+    keyFile = path(environment.get("VOW_KEY_FILE"));
+  }
+
+  /** Sets the nodes, separated by commas. The default is VOW_ENDPOINTS, or else 127.0.0.1. */
+  public VowBuilder endpoints(String value) {
+    endpoints = value;
+    return this;
+  }
+
+  /** Sets the bearer token. The default is VOW_TOKEN. */
+  public VowBuilder token(String value) {
+    token = value;
+    return this;
+  }
+
+  /** Sets the PEM file of the nodes' authorities. The default is VOW_CA_FILE, or else the JVM's authorities. */
+  public VowBuilder caFile(Path value) {
+    caFile = value;
+    return this;
+  }
+
+  /** Sets the PEM file of the client certificate. The default is VOW_CERT_FILE. */
+  public VowBuilder certFile(Path value) {
+    certFile = value;
+    return this;
+  }
+
+  /** Sets the PEM file of the certificate's key, in PKCS#8. The default is VOW_KEY_FILE. */
+  public VowBuilder keyFile(Path value) {
+    keyFile = value;
+    return this;
+  }
+
+  /** Replaces the three files with a source of the context for each new connection. */
+  public VowBuilder sslContext(Supplier<SSLContext> value) {
+    sslContext = value;
+    return this;
+  }
+
+  /** Sets the default time limit of a transaction, and that of a saga step. The default is 10 s. */
+  public VowBuilder timeout(Duration value) {
+    timeout = requirePositive(value);
+    return this;
+  }
+
+  /** Sets the time without a coordinator after which new work fails. The default is 5 s. */
+  public VowBuilder coordinatorTimeout(Duration value) {
+    coordinatorTimeout = requirePositive(value);
+    return this;
+  }
+
+  /** Sets the time after its deadline for which the outcome of a transaction is queried. The default is 30 s. */
+  public VowBuilder outcomeTimeout(Duration value) {
+    outcomeTimeout = requirePositive(value);
+    return this;
+  }
+
+  /** Lists the services that take part in transactions, each as HOST, HOST:PORT or *.DOMAIN. */
+  public VowBuilder hosts(Collection<String> value) {
+    hosts = List.copyOf(value);
+    return this;
+  }
+
+  /** Lists the services that use Seata's client. Only a registered transaction can call them. */
+  public VowBuilder seataHosts(Collection<String> value) {
+    seataHosts = List.copyOf(value);
+    return this;
+  }
+
+  /** Adds a header to each call in a transaction, such as the secret for which the called services trust this one. */
+  public VowBuilder callHeader(String name, String value) {
+    callHeaders.put(name, value);
+    return this;
+  }
+
+  /** Sets the receiver of spans. */
+  public VowBuilder tracer(Tracer value) {
+    tracer = value;
+    return this;
+  }
+
+  /** {@return the client} It connects at its first need. */
+  public Vow build() {
+    return new Vow(this);
+  }
+
+  Coordinator newCoordinator() {
+    List<Endpoint> nodes = Endpoint.parseList(endpoints);
+    if (nodes.isEmpty()) {
+      throw Errors.BAD_OPTIONS.with("the endpoints '" + endpoints + "' have no HTTP address", "list the nodes with the port 7480");
+    }
+    if (token != null && !token.matches("\\p{Graph}+")) {
+      throw Errors.BAD_OPTIONS.with("the token is empty or has an invalid character", "remove any line break from it");
+    }
+
+    Supplier<SSLContext> tls = sslContext;
+    boolean hasFiles = caFile != null || certFile != null || keyFile != null;
+    if (tls == null && (hasFiles || token != null || nodes.stream().anyMatch(Endpoint::isHttps))) {
+      tls = new PemFiles(caFile, certFile, keyFile);
+      tls.get(); // An unusable file fails the start.
+    }
+    return new Coordinator(nodes, tls, token, coordinatorTimeout);
+  }
+
+  private static Path path(String text) {
+    return text == null ? null : Path.of(text);
+  }
+
+  private static Duration requirePositive(Duration duration) {
+    if (duration.compareTo(Duration.ZERO) <= 0) {
+      throw Errors.BAD_OPTIONS.with("invalid timeout " + duration, "make it positive");
+    }
+    return duration;
+  }
+}

@@ -1,0 +1,118 @@
+package vow.database;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.Collections;
+import java.util.Map;
+import java.util.WeakHashMap;
+import javax.sql.DataSource;
+import vow.VowException;
+import vow.internal.Errors;
+
+/** The application's pool, and what the SDK knows about its server. */
+public final class Database {
+  public enum Product { POSTGRES, MYSQL, OTHER }
+
+  /** The facts that hold for the life of a connection. */
+  record Session(long tableId, String setting) {}
+
+  /**
+   * The settings of a branch.
+   *
+   * @param xid null if the branch begins without one
+   * @param isolation a constant of {@link Connection}, or {@code TRANSACTION_NONE} for the default
+   * @param isLocal true if the transaction has been local so far, and so keeps the settings of the connection
+   */
+  public record Settings(String path, String xid, int isolation, boolean isReadOnly, boolean isLocal) {}
+
+  private final String name;
+  private final boolean isEnlisted;
+  private final DataSource pool;
+  private final String tablePrefix;
+  private volatile Product product; // null before the first connection
+
+  /** By physical connection. */
+  final Map<Connection, Session> sessions = Collections.synchronizedMap(new WeakHashMap<>());
+
+  /** The schema of Vow's tables may be null. */
+  public Database(String name, boolean isEnlisted, DataSource pool, String schema) {
+    this.name = name;
+    this.isEnlisted = isEnlisted;
+    this.pool = pool;
+    this.tablePrefix = schema == null ? "" : schema + ".";
+  }
+
+  public String name() {
+    return name;
+  }
+
+  public boolean isEnlisted() {
+    return isEnlisted;
+  }
+
+  public DataSource pool() {
+    return pool;
+  }
+
+  public Product product() throws SQLException {
+    if (product == null) {
+      try (Connection connection = pool.getConnection()) {
+        product = switch (connection.getMetaData().getDatabaseProductName()) {
+          case "PostgreSQL" -> Product.POSTGRES;
+          case "MySQL" -> Product.MYSQL;
+          default -> Product.OTHER;
+        };
+      }
+    }
+    return product;
+  }
+
+  /** Returns whether a branch that may be prepared needs its xid before its first statement. */
+  public boolean needsXidToBegin() throws SQLException {
+    return isEnlisted && product() == Product.MYSQL;
+  }
+
+  /** Takes a connection for a new branch, which has not begun yet. Throws the pool's exception. */
+  public Branch newBranch(Settings settings) throws SQLException {
+    boolean mayPrepare = isEnlisted && !settings.isReadOnly();
+    if (product() == Product.POSTGRES && mayPrepare) {
+      return new PostgresBranch(this, pool.getConnection(), settings);
+    }
+    if (product() == Product.MYSQL && mayPrepare && !settings.isLocal()) {
+      return new MysqlBranch(this, pool.getConnection(), settings);
+    }
+    return new JdbcBranch(this, pool.getConnection(), settings);
+  }
+
+  boolean isSupported() {
+    return isEnlisted && product != Product.OTHER;
+  }
+
+  String table(String table) {
+    return tablePrefix + table;
+  }
+
+  /** Returns the expression for the server's time, in milliseconds. */
+  String now() {
+    return isPostgres()
+        ? "(extract(epoch from pg_catalog.clock_timestamp()) * 1000)::bigint"
+        : "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)";
+  }
+
+  /** Requires that the database has had a branch. */
+  boolean isPostgres() {
+    return product == Product.POSTGRES;
+  }
+
+  /** Returns the reason why a {@link JdbcBranch} of this database cannot be prepared. */
+  VowException localOnly() {
+    if (!isEnlisted) {
+      return Errors.DATA_SOURCE_NOT_ENLISTED.with(name, name);
+    }
+    if (product == Product.OTHER) {
+      return Errors.LOCAL_ONLY.with(name, "this SDK supports only PostgreSQL and MySQL", "use one of those databases");
+    }
+    return Errors.LOCAL_ONLY.with(name, "it has begun as a local transaction, which MySQL cannot prepare",
+        "begin the outermost transaction with @VowTransactional or Vow.run()");
+  }
+}

@@ -1,0 +1,142 @@
+package vow.database;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+import vow.VowException;
+import vow.internal.Errors;
+
+/** A branch on MySQL. Without an xid, it is the local transaction of a saga step. */
+final class MysqlBranch extends XaBranch {
+  private static final int CONNECTION_LOST = 2013;
+
+  /** The session's own settings wait in user variables, which costs no round trip. */
+  private static final String SAVE_SETTINGS = "@vow_autocommit = @@session.autocommit, "
+      + "@vow_row_lock_timeout = @@session.innodb_lock_wait_timeout, @vow_lock_timeout = @@session.lock_wait_timeout";
+  private static final String CHANGE_SETTINGS = "SESSION autocommit = 0, SESSION innodb_lock_wait_timeout = "
+      + LOCK_TIMEOUT_SECONDS + ", SESSION lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS + ", @vow_session = 1";
+  private static final String RESTORE_SETTINGS = "SET SESSION autocommit = @vow_autocommit, "
+      + "innodb_lock_wait_timeout = @vow_row_lock_timeout, lock_wait_timeout = @vow_lock_timeout, @vow_session = NULL";
+
+  MysqlBranch(Database database, Connection connection, Database.Settings settings) {
+    super(database, connection, settings);
+  }
+
+  @Override
+  public void begin() {
+    runOrDiscard(this::sendBegin, error -> Errors.mysql(number(error)).with("beginning a branch on " + database.name(), error));
+  }
+
+  @Override
+  public void commit() {
+    runOrDiscard(this::sendCommit,
+        error -> isLost(error) ? Errors.LOCAL_COMMIT_UNKNOWN.with(database.name(), error) : prepareError(error));
+    release();
+  }
+
+  @Override
+  public boolean isTransient(SQLException error) {
+    return Errors.mysql(number(error)).isRetryable();
+  }
+
+  @Override
+  Database.Session readSession() throws SQLException {
+    String detachesOnPrepare = query("SHOW SESSION VARIABLES LIKE 'xa_detach_on_prepare'", 2);
+    try {
+      return new Database.Session(readTableId(), detachesOnPrepare);
+    } catch (SQLException error) {
+      if (number(error) != 1146) {
+        throw error;
+      }
+      return new Database.Session(0, detachesOnPrepare); // No agent has created the table.
+    }
+  }
+
+  @Override
+  void sendPrepare(boolean hasMessagesWithoutXid) throws SQLException {
+    // A reconnection or a reset of the session clears the variable, so the marker cannot commit alone.
+    execute(insertMarker(preparation.nonce() + " * @vow_session"));
+    execute("XA END " + xaId());
+    execute("XA PREPARE " + xaId());
+  }
+
+  @Override
+  void sendRollback() throws SQLException {
+    if (xid == null) {
+      execute("ROLLBACK AND NO CHAIN NO RELEASE");
+      return;
+    }
+
+    ignoringErrors(() -> execute("XA END " + xaId())); // It fails after a deadlock.
+    execute("XA ROLLBACK " + xaId());
+  }
+
+  @Override
+  String rollbackPreparedStatement() {
+    return "XA ROLLBACK " + xaId();
+  }
+
+  @Override
+  void restoreSettings() throws SQLException {
+    execute(RESTORE_SETTINGS);
+  }
+
+  @Override
+  VowException prepareError(SQLException error) {
+    int number = number(error);
+    String message = String.valueOf(error.getMessage());
+
+    if (number == 1146 || number == 1048 && message.contains("scope")) {
+      return notRegistered();
+    }
+    if (number == 1062) {
+      return Errors.DUPLICATE_BRANCH.with(preparation.branch());
+    }
+    if (number == 1399 && message.contains("ROLLBACK ONLY")) {
+      return Errors.mysql(1402).with("preparing " + preparedName(), error);
+    }
+    if (number == 1048 || number == 1397 || number == 1399) {
+      return Errors.MYSQL_SESSION_LEFT_BRANCH.with("XA PREPARE", preparedName(), number, error);
+    }
+    if (isLost(error)) {
+      return Errors.MYSQL_PREPARE_IN_DOUBT.with(preparedName(), error);
+    }
+    return Errors.mysql(number).with("preparing " + preparedName(), error);
+  }
+
+  private void sendBegin() throws SQLException {
+    loadSession();
+    if (xid != null && !"ON".equals(session.setting())) {
+      throw Errors.LOCAL_ONLY.with(database.name(), "its server does not detach a prepared branch from its session",
+          "use MySQL 8.0.29 or later, with xa_detach_on_prepare");
+    }
+
+    // Without SESSION, the level applies to the next transaction only.
+    String level = isolationLevel(settings.isolation()).replace(' ', '-');
+    execute("SET " + SAVE_SETTINGS + ", " + CHANGE_SETTINGS + ", @@transaction_isolation = '" + level + "'");
+    if (xid != null) {
+      execute("XA START " + xaId());
+    }
+  }
+
+  private void sendCommit() throws SQLException {
+    if (xid == null) {
+      execute("COMMIT AND NO CHAIN NO RELEASE");
+      return;
+    }
+
+    execute("XA END " + xaId());
+    execute("XA COMMIT " + xaId() + " ONE PHASE");
+  }
+
+  private String xaId() {
+    return "'" + preparedName() + "','',7761783";
+  }
+
+  private static int number(SQLException error) {
+    return error.getErrorCode() == 0 && hasState(error, "08") ? CONNECTION_LOST : error.getErrorCode();
+  }
+
+  private static boolean isLost(SQLException error) {
+    return Errors.mysql(number(error)).code().equals(Errors.mysql(CONNECTION_LOST).code());
+  }
+}

@@ -1,0 +1,158 @@
+package vow.database;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.sql.SQLWarning;
+import vow.VowException;
+import vow.internal.Errors;
+
+/** A branch on PostgreSQL. The driver sends the statements of one string, and its own BEGIN, in one round trip. */
+final class PostgresBranch extends XaBranch {
+  private static final String LIMIT_LOCK_WAITS = "set local lock_timeout = " + 1000 * LOCK_TIMEOUT_SECONDS;
+  /** Fails if the application has swallowed an error, or has ended the transaction. */
+  private static final String NONCE = "pg_catalog.current_setting('vow.nonce')::bigint";
+
+  private boolean hadAutoCommit;
+  private boolean hasLimitedLockWaits;
+
+  PostgresBranch(Database database, Connection connection, Database.Settings settings) {
+    super(database, connection, settings);
+  }
+
+  @Override
+  public void begin() {
+    runOrDiscard(this::sendBegin,
+        error -> Errors.POSTGRES_BEGIN_FAILED.retryable(isRetryable(error)).with(preparation.branch(), error));
+  }
+
+  @Override
+  public void commit() {
+    runOrDiscard(() -> endDurably("set constraints all immediate; select " + NONCE, "commit"),
+        error -> isInDoubt(error) ? Errors.LOCAL_COMMIT_UNKNOWN.with(database.name(), error) : prepareError(error));
+    release();
+  }
+
+  @Override
+  public boolean isTransient(SQLException error) {
+    return hasState(error, "08", "57P", "40", "55P03", "25006");
+  }
+
+  @Override
+  public void limitLockWaits() throws SQLException {
+    if (!hasLimitedLockWaits) {
+      execute(LIMIT_LOCK_WAITS);
+      hasLimitedLockWaits = true;
+    }
+  }
+
+  @Override
+  Database.Session readSession() throws SQLException {
+    String durability = "remote_apply".equals(query("show synchronous_commit", 1)) ? "remote_apply" : "on";
+
+    // A local transaction needs neither the table nor the privilege.
+    String canRead = query("select pg_catalog.has_table_privilege(pg_catalog.to_regclass('"
+        + database.table("vow_branch") + "')::pg_catalog.oid, 'select')", 1);
+    return new Database.Session(canRead != null && canRead.startsWith("t") ? readTableId() : 0, durability);
+  }
+
+  @Override
+  void sendPrepare(boolean hasMessagesWithoutXid) throws SQLException {
+    String work = "set constraints all immediate; set local session authorization default; set local role to default; ";
+    if (hasMessagesWithoutXid) {
+      work += "update " + database.table("vow_outbox") + " set xid = '" + xid
+          + "' where txid = pg_catalog.txid_current() and xid is null; ";
+    }
+    endDurably(work + insertMarker(NONCE), "prepare transaction '" + preparedName() + "'");
+  }
+
+  @Override
+  void sendRollback() throws SQLException {
+    connection.rollback();
+  }
+
+  @Override
+  String rollbackPreparedStatement() {
+    return "rollback prepared '" + preparedName() + "'";
+  }
+
+  @Override
+  void restoreSettings() throws SQLException {
+    connection.setAutoCommit(hadAutoCommit);
+  }
+
+  @Override
+  VowException prepareError(SQLException error) {
+    String state = state(error);
+    String message = String.valueOf(error.getMessage());
+
+    if (state.equals("23502") && message.contains("scope") || state.equals("42P01") && message.contains("vow_")) {
+      return notRegistered();
+    }
+    if (state.equals("23505") && message.contains("vow_xa")) {
+      return Errors.DUPLICATE_BRANCH.with(preparation.branch());
+    }
+    if (state.equals("22P02") || state.equals("42704") && message.contains("vow.nonce")) {
+      return Errors.POSTGRES_ENDED_BY_APPLICATION.with(preparation.branch());
+    }
+    if (isInDoubt(error)) {
+      return Errors.POSTGRES_PREPARE_IN_DOUBT.with(preparedName(), error);
+    }
+    if (state.equals("55000") && !message.contains("session-level")) {
+      return Errors.POSTGRES_PREPARE_DISABLED.with(preparedName());
+    }
+    if (state.equals("53200")) {
+      return Errors.POSTGRES_TOO_MANY_PREPARED.with(preparedName(), error);
+    }
+    if (hasState(error, "55000", "0A000")) {
+      return Errors.POSTGRES_CANNOT_BE_PREPARED.with(preparedName(), error, "remove the statement that the server names");
+    }
+    return Errors.POSTGRES_PREPARE_FAILED.retryable(isRetryable(error)).with(preparedName(), error);
+  }
+
+  private void sendBegin() throws SQLException {
+    loadSession();
+
+    // With autocommit, the driver would reject large objects and savepoints, and would ignore the fetch size.
+    hadAutoCommit = connection.getAutoCommit();
+    connection.setAutoCommit(false);
+
+    var sql = new StringBuilder();
+    if (settings.isolation() != Connection.TRANSACTION_NONE) {
+      sql.append("set transaction isolation level ").append(isolationLevel(settings.isolation())).append("; ");
+    }
+    hasLimitedLockWaits = !settings.isLocal();
+    if (hasLimitedLockWaits) {
+      sql.append(LIMIT_LOCK_WAITS).append("; ");
+    }
+    execute(sql + "set local vow.nonce = '" + preparation.nonce() + "'");
+  }
+
+  private void endDurably(String work, String ending) throws SQLException {
+    String durability = "set local synchronous_commit = " + session.setting() + "; set local client_min_messages = warning";
+    SQLWarning warnings = execute(work + "; " + durability + "; " + ending);
+
+    for (SQLWarning warning = warnings; warning != null; warning = warning.getNextWarning()) {
+      if (isCancelledWaitForStandby(warning)) {
+        throw new SQLException(warning.getMessage(), "57014");
+      }
+    }
+  }
+
+  /** The server reports success although no standby has the transaction. Only the source function is not translated. */
+  private static boolean isCancelledWaitForStandby(SQLWarning warning) {
+    try {
+      Object fields = warning.getClass().getMethod("getServerErrorMessage").invoke(warning);
+      return "SyncRepWaitForLSN".equals(fields.getClass().getMethod("getRoutine").invoke(fields));
+    } catch (ReflectiveOperationException otherDriver) {
+      return String.valueOf(warning.getMessage()).contains("synchronous replication");
+    }
+  }
+
+  private boolean isRetryable(SQLException error) {
+    return isTransient(error) || hasState(error, "53", "57", "58");
+  }
+
+  private static boolean isInDoubt(SQLException error) {
+    return hasState(error, "08", "57", "40003");
+  }
+}

@@ -1,0 +1,140 @@
+package vow.database;
+
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.sql.Statement;
+import vow.VowException;
+import vow.internal.Errors;
+import vow.internal.Json;
+import vow.internal.Names;
+
+/** A branch that can be prepared. Only an agent commits it afterwards. */
+public abstract sealed class XaBranch extends Branch permits MysqlBranch, PostgresBranch {
+  final Names.Preparation preparation;
+  String xid; // null until it is known
+  Database.Session session;
+
+  /** True from the prepare until the vote, and again after the verdict rolled_back. */
+  private boolean mayRollBackPrepared;
+  private boolean hasVoted;
+
+  XaBranch(Database database, Connection connection, Database.Settings settings) {
+    super(database, connection, settings);
+    preparation = new Names.Preparation(Names.branch(settings.path(), database.name()), Names.randomNonce());
+    xid = settings.xid();
+  }
+
+  public Names.Preparation preparation() {
+    return preparation;
+  }
+
+  /** Writes the marker, prepares the branch, and releases the connection. After a failure, it must not vote. */
+  public final void prepare(String transactionId, boolean hasMessagesWithoutXid) {
+    xid = transactionId;
+    if (session.tableId() == 0) {
+      throw notRegistered();
+    }
+
+    runOrDiscard(() -> sendPrepare(hasMessagesWithoutXid), this::prepareError);
+    mayRollBackPrepared = true;
+    release();
+  }
+
+  /** Returns the vote of the prepared branch. From now on, only the verdict rolled_back permits a rollback. */
+  public final ObjectNode takeVote() {
+    mayRollBackPrepared = false;
+    hasVoted = true;
+    return Json.object()
+        .put("branch", preparation.branch())
+        .put("nonce", preparation.nonce())
+        .put("resource", database.name())
+        .put("vote_kind", "prepared")
+        .put("needs_instance", true)
+        .put("table_id", session.tableId());
+  }
+
+  /** Records that the coordinator will never commit this branch. */
+  public final void onRolledBack() {
+    mayRollBackPrepared |= hasVoted;
+    hasVoted = false;
+  }
+
+  /** Returns whether the coordinator may count this branch's vote. */
+  public final boolean hasVoted() {
+    return hasVoted;
+  }
+
+  /** Rolls back a prepared branch if that is permitted. The agent finishes it in any other case, or after an error. */
+  public final void rollBackPrepared() {
+    if (!mayRollBackPrepared) {
+      return;
+    }
+
+    mayRollBackPrepared = false;
+    ignoringErrors(() -> {
+      try (Connection other = database.pool().getConnection(); Statement statement = other.createStatement()) {
+        boolean hadAutoCommit = other.getAutoCommit();
+        other.setAutoCommit(true);
+        ignoringErrors(() -> statement.executeUpdate(rollbackPreparedStatement()));
+        other.setAutoCommit(hadAutoCommit);
+      }
+    });
+  }
+
+  abstract void sendPrepare(boolean hasMessagesWithoutXid) throws SQLException;
+
+  abstract VowException prepareError(SQLException error);
+
+  abstract String rollbackPreparedStatement();
+
+  /** Queries the connection's facts, outside a transaction. */
+  abstract Database.Session readSession() throws SQLException;
+
+  final void loadSession() throws SQLException {
+    Connection physical = connection.unwrap(Connection.class);
+    session = database.sessions.get(physical);
+    if (session != null) {
+      return;
+    }
+
+    session = readSession();
+    if (!connection.getAutoCommit()) {
+      connection.commit(); // A rollback would revert the pool's initial statements too.
+    }
+    if (session.tableId() != 0) { // Otherwise an agent may still create the row.
+      database.sessions.put(physical, session);
+    }
+  }
+
+  final long readTableId() throws SQLException {
+    String id = query("select nonce from " + database.table("vow_branch") + " where xid = '" + "0".repeat(40)
+        + "' and branch = 'id' limit 1", 1);
+    return id == null ? 0 : Long.parseLong(id);
+  }
+
+  /** Returns the insert of the marker. It fails where no agent has registered the resource. */
+  final String insertMarker(String nonce) {
+    String scope = "select scope from " + database.table("vow_resource") + " where name = '" + database.name()
+        + "' and cluster_id = " + Names.cluster(xid) + " limit 1";
+    return "insert into " + database.table("vow_xa") + " values ((" + scope + "), " + Names.deadlineMillis(xid)
+        + ", '" + xid + "', '" + preparation.branch() + "', " + nonce + ", 0)";
+  }
+
+  final String preparedName() {
+    return xid == null ? database.name() : Names.preparedName(xid, preparation);
+  }
+
+  final VowException notRegistered() {
+    return Errors.RESOURCE_NOT_REGISTERED.with(preparedName(), database.name(), xid == null ? "" : Names.cluster(xid));
+  }
+
+  public static String isolationLevel(int isolation) {
+    return switch (isolation) {
+      case Connection.TRANSACTION_READ_UNCOMMITTED -> "READ UNCOMMITTED";
+      case Connection.TRANSACTION_REPEATABLE_READ -> "REPEATABLE READ";
+      case Connection.TRANSACTION_SERIALIZABLE -> "SERIALIZABLE";
+      default -> "READ COMMITTED";
+    };
+  }
+}

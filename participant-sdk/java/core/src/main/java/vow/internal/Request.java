@@ -1,0 +1,45 @@
+package vow.internal;
+
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.time.Duration;
+
+/** A request to the coordinator. It is safe to repeat unchanged. */
+public final class Request {
+  final String path;
+  final ObjectNode body; // null for GET
+  final Duration wait; // for which the node may hold the request
+  int attemptsInDoubt;
+  String lastFailure = "no node has responded";
+
+  private Request(String path, ObjectNode body, Duration wait) {
+    this.path = path;
+    this.body = body;
+    this.wait = wait;
+  }
+
+  public static Request get(String path, Duration wait) {
+    return new Request(path, null, wait);
+  }
+
+  public static Request post(String path, ObjectNode body) {
+    return new Request(path, body, Duration.ofMillis(body.path("wait_finished_ms").asLong()));
+  }
+
+  public static Request post(String xid, String action, ObjectNode body) {
+    return post("/v1/transactions/" + xid + "/" + action, body);
+  }
+
+  public static Request outcome(String xid) {
+    return get("/v1/transactions/" + xid + "/outcome", Duration.ZERO);
+  }
+
+  /** Returns whether an attempt may have taken effect without a response that says so. */
+  public boolean isInDoubt() {
+    return attemptsInDoubt > 0;
+  }
+
+  /** Describes the latest failed attempt. */
+  public String lastFailure() {
+    return lastFailure;
+  }
+}

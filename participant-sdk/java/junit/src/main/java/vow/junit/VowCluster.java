@@ -1,0 +1,143 @@
+package vow.junit;
+
+import java.io.IOException;
+import java.net.HttpURLConnection;
+import java.net.InetAddress;
+import java.net.Proxy;
+import java.net.ServerSocket;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Supplier;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
+import org.junit.jupiter.api.extension.ExtensionContext;
+
+/**
+ * A private coordinator with an agent, which runs the program {@code vow} from PATH or from VOW_BINARY.
+ *
+ * <pre>{@code
+ * @RegisterExtension
+ * static VowCluster cluster = new VowCluster().database("orders", "postgresql://orders@localhost/orders");
+ * }</pre>
+ *
+ * <p>It sets the system property {@code vow.endpoints}, which Spring Boot reads. All test classes with the same databases
+ * share one cluster until the JVM exits, because Spring keeps their application contexts too.
+ */
+public final class VowCluster implements BeforeAllCallback {
+  private static final Duration START_TIMEOUT = Duration.ofSeconds(60);
+  private static final Map<List<String>, String> ENDPOINTS_BY_FLAGS = new HashMap<>();
+
+  private final Map<String, Supplier<String>> databases = new LinkedHashMap<>();
+  private final Map<String, String> environment = new HashMap<>();
+
+  /** Creates a cluster without databases. */
+  public VowCluster() {}
+
+  /** Lets the agent serve a database. The URL is {@code postgresql://USER@HOST/NAME} or {@code mysql://USER@HOST/NAME}. */
+  public VowCluster database(String resource, String url) {
+    return database(resource, () -> url);
+  }
+
+  /** Lets the agent serve a database whose URL is known only once its container has started. */
+  public VowCluster database(String resource, Supplier<String> url) {
+    databases.put(resource, url);
+    return this;
+  }
+
+  /** Sets the password for the databases. */
+  public VowCluster password(String password) {
+    environment.put("PGPASSWORD", password);
+    environment.put("VOW_DB_PASSWORD", password);
+    return this;
+  }
+
+  /** {@return the value of vow.endpoints or VOW_ENDPOINTS} It starts the cluster if necessary. */
+  public String endpoints() {
+    List<String> flags = new ArrayList<>();
+    databases.forEach((resource, url) -> flags.add("--db=" + resource + "=" + url.get()));
+
+    synchronized (ENDPOINTS_BY_FLAGS) {
+      return ENDPOINTS_BY_FLAGS.computeIfAbsent(flags, this::start);
+    }
+  }
+
+  @Override
+  public void beforeAll(ExtensionContext context) {
+    System.setProperty("vow.endpoints", endpoints());
+  }
+
+  private String start(List<String> flags) {
+    String binary = System.getenv().getOrDefault("VOW_BINARY", "vow");
+    try {
+      Path directory = Files.createTempDirectory("vow-test-");
+      List<String> addresses = freeAddresses();
+      List<String> command = new ArrayList<>(List.of(binary, "serve", "--dev",
+          "--http.listen=" + addresses.get(0), "--client.listen=" + addresses.get(1), "--peer.listen=" + addresses.get(2)));
+      command.addAll(flags);
+
+      // The developer's variables may configure another cluster.
+      var builder = new ProcessBuilder(command).directory(directory.toFile());
+      builder.environment().keySet().removeIf(name -> name.startsWith("VOW_") && !name.equals("VOW_DB_PASSWORD"));
+      builder.environment().putAll(environment);
+
+      Path log = directory.resolve("vow.log");
+      Process process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).start();
+      Runtime.getRuntime().addShutdownHook(new Thread(() -> stop(process, directory)));
+
+      awaitAgent(process, addresses.get(0), log);
+      return "http://" + addresses.get(0) + ",vow://" + addresses.get(1);
+    } catch (IOException | InterruptedException error) {
+      throw new IllegalStateException("cannot start '" + binary + "'; install Vow, or set VOW_BINARY to its path", error);
+    }
+  }
+
+  private void awaitAgent(Process process, String address, Path log) throws IOException, InterruptedException {
+    long deadline = System.nanoTime() + START_TIMEOUT.toNanos();
+    while (!isServing(address)) {
+      if (!process.isAlive() || System.nanoTime() > deadline) {
+        process.destroyForcibly();
+        throw new IllegalStateException("`vow serve --dev` does not serve " + databases.keySet() + ":\n" + Files.readString(log));
+      }
+      Thread.sleep(50);
+    }
+  }
+
+  private boolean isServing(String address) {
+    try {
+      var request = (HttpURLConnection) URI.create("http://" + address + "/v1/resources").toURL().openConnection(Proxy.NO_PROXY);
+      request.setReadTimeout(2000);
+      String resources = new String(request.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+      return Pattern.compile("\"agents\": ?[1-9]").matcher(resources).results().count() >= databases.size();
+    } catch (IOException notYet) {
+      return false;
+    }
+  }
+
+  private static List<String> freeAddresses() throws IOException {
+    InetAddress loopback = InetAddress.getByName("127.0.0.1");
+    try (var first = new ServerSocket(0, 1, loopback);
+        var second = new ServerSocket(0, 1, loopback);
+        var third = new ServerSocket(0, 1, loopback)) {
+      return Stream.of(first, second, third).map(socket -> "127.0.0.1:" + socket.getLocalPort()).toList();
+    }
+  }
+
+  private static void stop(Process process, Path directory) {
+    process.destroyForcibly().onExit().join();
+    try (Stream<Path> files = Files.walk(directory)) {
+      files.sorted(Comparator.reverseOrder()).forEach(file -> file.toFile().delete());
+    } catch (IOException ignored) {
+      // The directory is a temporary one.
+    }
+  }
+}

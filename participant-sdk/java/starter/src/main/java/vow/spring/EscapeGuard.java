@@ -1,0 +1,99 @@
+package vow.spring;
+
+import java.lang.invoke.MethodType;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.core.annotation.AnnotationUtils;
+import org.springframework.util.ReflectionUtils;
+import vow.Transaction;
+import vow.Work;
+import vow.internal.Errors;
+
+/**
+ * Rejects work that has lost its transaction, and would commit alone: in a task that a transaction has submitted, and in
+ * a method with {@link VowTransactional} that was not called through its proxy.
+ */
+public final class EscapeGuard implements BeanPostProcessor {
+  private static final StackWalker STACK = StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE);
+  private static final int UNREACHABLE_BY_PROXY = Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL;
+
+  private record Signature(String name, MethodType type) {}
+
+  /** The application has chosen the thread's scope, or else {@code origin} has submitted its task. */
+  private record Scope(Transaction origin) {}
+
+  private final Map<Class<?>, Set<Signature>> transactionalMethods = new ConcurrentHashMap<>();
+  private final ThreadLocal<Scope> scope = new ThreadLocal<>();
+
+  EscapeGuard() {}
+
+  /** Throws if the thread, which has no transaction, should have one to use the subject. */
+  public void check(String subject) {
+    Scope current = scope.get();
+    if (current != null && current.origin() != null) {
+      throw current.origin().fail(Errors.OTHER_THREAD.with(subject, current.origin().name()));
+    }
+
+    if (current == null && !transactionalMethods.isEmpty()) {
+      STACK.walk(frames -> frames.filter(this::isTransactional).findFirst()).ifPresent(frame -> {
+        throw Errors.SELF_INVOCATION.with(frame.getClassName() + "." + frame.getMethodName());
+      });
+    }
+  }
+
+  @Override
+  public Object postProcessBeforeInitialization(Object bean, String name) {
+    if (AnnotationUtils.isCandidateClass(bean.getClass(), VowTransactional.class)) {
+      ReflectionUtils.doWithMethods(bean.getClass(), this::register,
+          ReflectionUtils.USER_DECLARED_METHODS.and(method -> VowTransactionalAdvisor.find(method) != null));
+    }
+    return bean;
+  }
+
+  /** Runs work whose transaction, or lack of one, the application has chosen. */
+  <T, E extends Exception> T deliberately(Work<T, E> work) throws E {
+    return within(new Scope(null), work);
+  }
+
+  /** Returns a task in which work outside a transaction fails. {@code origin} is the submitter's, or null. */
+  Runnable decorate(Runnable task, Transaction origin) {
+    Scope current = scope.get();
+    Scope inherited = origin != null && !origin.isLocal() ? new Scope(origin) : current;
+    if (inherited == null || inherited.origin() == null) {
+      return task;
+    }
+
+    return () -> within(inherited, () -> {
+      task.run();
+      return null;
+    });
+  }
+
+  private <T, E extends Exception> T within(Scope inner, Work<T, E> work) throws E {
+    Scope outer = scope.get();
+    scope.set(inner);
+    try {
+      return work.call();
+    } finally {
+      scope.set(outer);
+    }
+  }
+
+  private void register(Method method) {
+    if ((method.getModifiers() & UNREACHABLE_BY_PROXY) != 0) {
+      throw Errors.BAD_OPTIONS.with("@VowTransactional has no effect on " + method, "make the method public, and neither static nor final");
+    }
+
+    var signature = new Signature(method.getName(), MethodType.methodType(method.getReturnType(), method.getParameterTypes()));
+    transactionalMethods.computeIfAbsent(method.getDeclaringClass(), type -> ConcurrentHashMap.newKeySet()).add(signature);
+  }
+
+  private boolean isTransactional(StackWalker.StackFrame frame) {
+    Set<Signature> methods = transactionalMethods.get(frame.getDeclaringClass());
+    return methods != null && methods.contains(new Signature(frame.getMethodName(), frame.getMethodType()));
+  }
+}

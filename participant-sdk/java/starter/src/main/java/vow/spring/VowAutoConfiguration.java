@@ -1,0 +1,148 @@
+package vow.spring;
+
+import java.nio.file.Path;
+import java.time.temporal.ChronoUnit;
+import java.util.Optional;
+import java.util.function.Supplier;
+import org.springframework.aop.Advisor;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanDefinition;
+import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
+import org.springframework.boot.context.properties.bind.BindHandler;
+import org.springframework.boot.context.properties.bind.Bindable;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.boot.context.properties.bind.handler.NoUnboundElementsBindHandler;
+import org.springframework.boot.context.properties.source.UnboundElementsSourceFilter;
+import org.springframework.boot.convert.DurationStyle;
+import org.springframework.boot.ssl.SslBundles;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Primary;
+import org.springframework.context.annotation.Role;
+import org.springframework.core.env.Environment;
+import org.springframework.dao.support.PersistenceExceptionTranslator;
+import org.springframework.util.function.SingletonSupplier;
+import vow.Vow;
+import vow.VowBuilder;
+import vow.internal.Errors;
+
+/** Provides the client, replaces the transaction manager, and wraps the data sources. */
+@AutoConfiguration(beforeName = {
+  // Spring Boot 3
+  "org.springframework.boot.autoconfigure.jdbc.DataSourceTransactionManagerAutoConfiguration",
+  "org.springframework.boot.autoconfigure.orm.jpa.HibernateJpaAutoConfiguration",
+  "org.springframework.boot.autoconfigure.transaction.TransactionAutoConfiguration",
+  "org.springframework.boot.autoconfigure.transaction.jta.JtaAutoConfiguration",
+  "org.springframework.boot.autoconfigure.jooq.JooqAutoConfiguration",
+  // Spring Boot 4
+  "org.springframework.boot.jdbc.autoconfigure.DataSourceTransactionManagerAutoConfiguration",
+  "org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration",
+  "org.springframework.boot.transaction.autoconfigure.TransactionAutoConfiguration",
+  "org.springframework.boot.transaction.jta.autoconfigure.JtaAutoConfiguration",
+  "org.springframework.boot.jooq.autoconfigure.JooqAutoConfiguration"})
+@ConditionalOnProperty(name = "vow.enabled", matchIfMissing = true)
+public class VowAutoConfiguration {
+  /** Spring Data and other libraries look the manager up by this name. */
+  private static final String MANAGER = "transactionManager";
+
+  private VowTransactionManager manager;
+
+  @Bean
+  Vow vow(VowProperties properties, EscapeGuard guard, BeanFactory beans) {
+    VowBuilder builder = Vow.builder()
+        .timeout(properties.timeout())
+        .coordinatorTimeout(properties.coordinatorTimeout())
+        .outcomeTimeout(properties.outcomeTimeout())
+        .hosts(properties.hosts())
+        .seataHosts(properties.seataHosts())
+        .tracer(new ObservationTracer(beans));
+
+    Optional.ofNullable(properties.endpoints()).map(list -> String.join(",", list)).flatMap(VowAutoConfiguration::ifSet).ifPresent(builder::endpoints);
+    ifSet(properties.token()).ifPresent(builder::token);
+    ifSet(properties.caFile()).map(Path::of).ifPresent(builder::caFile);
+    ifSet(properties.certFile()).map(Path::of).ifPresent(builder::certFile);
+    ifSet(properties.keyFile()).map(Path::of).ifPresent(builder::keyFile);
+    ifSet(properties.sslBundle()).ifPresent(name -> useSslBundle(builder, beans.getBean(SslBundles.class), name));
+    Optional.ofNullable(properties.callHeader())
+        .map(text -> VowProperties.Header.parse("vow.call-header", text))
+        .ifPresent(header -> builder.callHeader(header.name(), header.value()));
+
+    // No bean may see the client before it uses the manager.
+    Vow vow = builder.build();
+    manager = new VowTransactionManager(vow, guard, beans.getBeanProvider(PersistenceExceptionTranslator.class));
+    vow.integrate(manager);
+    return vow;
+  }
+
+  @Bean
+  @Primary
+  VowTransactionManager vowTransactionManager(Vow vow, Environment environment) {
+    Optional.ofNullable(environment.getProperty("spring.transaction.default-timeout"))
+        .map(text -> DurationStyle.detectAndParse(text, ChronoUnit.SECONDS))
+        .ifPresent(timeout -> manager.setDefaultTimeout((int) timeout.toSeconds()));
+    return manager;
+  }
+
+  @Bean
+  static BeanFactoryPostProcessor vowBeanNames() {
+    return beans -> {
+      if (beans.containsBean("globalTransactionScanner")) {
+        throw Errors.BAD_OPTIONS.with("Seata's starter and Vow's would both wrap the data sources", "remove one of them from this service");
+      }
+      if (beans.containsBean(MANAGER)) {
+        throw Errors.BAD_OPTIONS.with("the bean '" + MANAGER + "' competes with Vow's transaction manager",
+            "remove it; if it manages an exempt data source, rename it, and name it in @Transactional");
+      }
+      beans.registerAlias("vowTransactionManager", MANAGER);
+    };
+  }
+
+  /** The post-processors need the properties before Spring Boot can bind them. A misspelled one fails the start. */
+  @Bean
+  @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+  static VowProperties vowProperties(Environment environment) {
+    BindHandler strict = new NoUnboundElementsBindHandler(BindHandler.DEFAULT, new UnboundElementsSourceFilter());
+    return Binder.get(environment).bindOrCreate("vow", Bindable.of(VowProperties.class), strict);
+  }
+
+  @Bean
+  @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+  static EscapeGuard vowEscapeGuard() {
+    return new EscapeGuard();
+  }
+
+  @Bean
+  @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+  static DataSources vowDataSources(
+      ConfigurableListableBeanFactory beans, ObjectProvider<Vow> vow, VowProperties properties, EscapeGuard guard) {
+    return new DataSources(beans, lazily(vow), properties, guard);
+  }
+
+  @Bean
+  static BeanPostProcessor vowExecutorGuards(ObjectProvider<Vow> vow, EscapeGuard guard) {
+    return new ExecutorGuards(SingletonSupplier.of(() -> new VowTaskDecorator(vow.getObject(), guard)));
+  }
+
+  @Bean
+  @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+  static Advisor vowTransactionalAdvisor(ObjectProvider<Vow> vow, EscapeGuard guard) {
+    return new VowTransactionalAdvisor(lazily(vow), guard);
+  }
+
+  private static Supplier<Vow> lazily(ObjectProvider<Vow> vow) {
+    return SingletonSupplier.of(vow::getObject);
+  }
+
+  private static void useSslBundle(VowBuilder builder, SslBundles bundles, String name) {
+    bundles.getBundle(name); // An unknown name fails the start.
+    builder.sslContext(() -> bundles.getBundle(name).createSslContext());
+  }
+
+  private static Optional<String> ifSet(String value) {
+    return Optional.ofNullable(value).filter(text -> !text.isEmpty());
+  }
+}

@@ -1,0 +1,85 @@
+package vow.spring;
+
+import java.time.Duration;
+import java.time.temporal.ChronoUnit;
+import java.util.List;
+import java.util.Map;
+import org.springframework.boot.context.properties.ConfigurationProperties;
+import org.springframework.boot.context.properties.bind.DefaultValue;
+import org.springframework.boot.convert.DurationUnit;
+import org.springframework.util.unit.DataSize;
+import vow.internal.Errors;
+
+/**
+ * The properties with the prefix {@code vow}.
+ *
+ * @param enabled Whether to configure Vow.
+ * @param resources Resource name of each DataSource bean that takes part in transactions, by bean name. An agent must
+ *     serve the database under that name.
+ * @param exempt Names of DataSource beans whose statements may commit separately from a transaction.
+ * @param schemas Schema of Vow's tables, by resource name, where the connection's search path lacks it.
+ * @param hosts Services that take part in transactions, each as HOST, HOST:PORT or *.DOMAIN.
+ * @param seataHosts Services that use Seata's client. Only a registered transaction can call them.
+ * @param trustedHeader Header that proves that a caller may send a transaction or a saga step, as "NAME: VALUE".
+ * @param callHeader Header to add to each call in a transaction, as "NAME: VALUE".
+ * @param allowUnused Path patterns whose handlers may succeed in a transaction without using it.
+ * @param steps Path patterns of HTTP saga steps, by resource name. Needed only with several resources.
+ * @param maxBody Largest response in a transaction, which is buffered until the vote.
+ * @param timeout Default time limit of each attempt at a transaction, and the time limit of a saga step.
+ * @param coordinatorTimeout Time without a coordinator after which new transactions fail.
+ * @param outcomeTimeout Time after its deadline for which the outcome of a transaction is queried.
+ * @param endpoints HTTP addresses of the coordinator's nodes. The default is 127.0.0.1.
+ * @param token Bearer token for the coordinator. It enables TLS.
+ * @param caFile PEM file of the nodes' certificate authorities. It enables TLS.
+ * @param certFile PEM file of the client certificate.
+ * @param keyFile PEM file of the client certificate's key, in PKCS#8.
+ * @param sslBundle Name of an SSL bundle, which replaces the three PEM files.
+ */
+@ConfigurationProperties("vow")
+public record VowProperties(
+    @DefaultValue("true") boolean enabled,
+    @DefaultValue Map<String, String> resources,
+    @DefaultValue List<String> exempt,
+    @DefaultValue Map<String, String> schemas,
+    @DefaultValue List<String> hosts,
+    @DefaultValue List<String> seataHosts,
+    String trustedHeader,
+    String callHeader,
+    @DefaultValue List<String> allowUnused,
+    @DefaultValue Map<String, List<String>> steps,
+    @DefaultValue("16MB") DataSize maxBody,
+    @DefaultValue("10s") @DurationUnit(ChronoUnit.SECONDS) Duration timeout,
+    @DefaultValue("5s") @DurationUnit(ChronoUnit.SECONDS) Duration coordinatorTimeout,
+    @DefaultValue("30s") @DurationUnit(ChronoUnit.SECONDS) Duration outcomeTimeout,
+    List<String> endpoints,
+    String token,
+    String caFile,
+    String certFile,
+    String keyFile,
+    String sslBundle) {
+
+  /**
+   * A header of a request.
+   *
+   * @param name its name
+   * @param value its value, which is a secret
+   */
+  public record Header(String name, String value) {
+    /** {@return the header in the text of a property} */
+    public static Header parse(String property, String text) {
+      String[] parts = text.split(":", 2);
+
+      // Spring Boot leaves a placeholder in place if its variable is missing, and anybody could guess that secret.
+      if (parts.length != 2 || parts[0].isBlank() || parts[1].isBlank() || text.contains("${")) {
+        throw Errors.BAD_OPTIONS.with("invalid " + property, "write \"NAME: VALUE\", and set the variables that it uses");
+      }
+      return new Header(parts[0].strip(), parts[1].strip());
+    }
+  }
+
+  /** Omits the secrets. */
+  @Override
+  public String toString() {
+    return "VowProperties" + resources;
+  }
+}

@@ -1,0 +1,238 @@
+package vow.spring;
+
+import jakarta.transaction.NotSupportedException;
+import jakarta.transaction.RollbackException;
+import jakarta.transaction.SystemException;
+import jakarta.transaction.UserTransaction;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Consumer;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.dao.support.PersistenceExceptionTranslator;
+import org.springframework.jdbc.support.SQLExceptionSubclassTranslator;
+import org.springframework.transaction.SavepointManager;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.TransactionStatus;
+import org.springframework.transaction.jta.JtaTransactionManager;
+import org.springframework.transaction.jta.JtaTransactionObject;
+import org.springframework.transaction.support.DefaultTransactionStatus;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.transaction.support.TransactionSynchronizationUtils;
+import vow.Framework;
+import vow.Savepoint;
+import vow.Transaction;
+import vow.TransactionOptions;
+import vow.Vow;
+import vow.VowException;
+import vow.Work;
+
+/**
+ * The application's transaction manager. {@code @Transactional} begins a local transaction, or joins the thread's one.
+ * Every transaction of the client passes through here, so that Spring's synchronizations span all of it.
+ */
+public final class VowTransactionManager extends JtaTransactionManager implements Framework {
+  private final transient Vow vow;
+  private final transient EscapeGuard guard;
+  private final transient ObjectProvider<PersistenceExceptionTranslator> translators;
+  private final transient List<Consumer<Transaction>> beginListeners = new CopyOnWriteArrayList<>();
+
+  /** For each joined request, the running method that would have had a transaction of its own without Vow. */
+  private final transient Map<Transaction, TransactionStatus> outermostMethods = new ConcurrentHashMap<>();
+
+  /** The scope of a transaction that the client has created, or of none. */
+  private record Scope(Transaction transaction) implements TransactionDefinition {
+    @Override
+    public int getPropagationBehavior() {
+      return transaction == null ? PROPAGATION_NOT_SUPPORTED : PROPAGATION_REQUIRES_NEW;
+    }
+
+    @Override
+    public String getName() {
+      return transaction == null ? null : transaction.name();
+    }
+  }
+
+  VowTransactionManager(Vow vow, EscapeGuard guard, ObjectProvider<PersistenceExceptionTranslator> translators) {
+    super(vow.jta(), vow.jta());
+    this.vow = vow;
+    this.guard = guard;
+    this.translators = translators;
+    setAutodetectTransactionSynchronizationRegistry(false);
+  }
+
+  /** Runs the listener at the start of each transaction, once it can register synchronizations. */
+  public void onBegin(Consumer<Transaction> listener) {
+    beginListeners.add(listener);
+  }
+
+  @Override
+  public <T, E extends Exception> T within(Transaction transaction, Work<T, E> work) throws E {
+    return guard.deliberately(() -> {
+      TransactionStatus status = getTransaction(new Scope(transaction));
+      T result;
+      try {
+        result = work.call();
+      } catch (Throwable error) {
+        rollback(status);
+        throw error;
+      }
+
+      commit(status);
+      return result;
+    });
+  }
+
+  @Override
+  public void flush() {
+    if (TransactionSynchronizationManager.isSynchronizationActive()) {
+      TransactionSynchronizationUtils.triggerFlush();
+    }
+  }
+
+  static int jdbcIsolation(int level) {
+    return level == TransactionDefinition.ISOLATION_DEFAULT ? Connection.TRANSACTION_NONE : level;
+  }
+
+  @Override
+  protected void doJtaBegin(JtaTransactionObject object, TransactionDefinition definition) throws NotSupportedException {
+    if (definition instanceof Scope scope) {
+      vow.jta().begin(scope.transaction());
+      return;
+    }
+
+    boolean isIndependent = definition.getPropagationBehavior() == TransactionDefinition.PROPAGATION_REQUIRES_NEW;
+    if (!definition.isReadOnly() && !isIndependent) {
+      guard.check("a transaction");
+    }
+
+    // Spring's name has the package of the class.
+    String name = definition.getName() == null ? "transaction" : definition.getName();
+    int timeout = determineTimeout(definition);
+    vow.jta().begin(TransactionOptions.named(name.substring(name.lastIndexOf('.', name.lastIndexOf('.') - 1) + 1))
+        .withTimeout(timeout > 0 ? Duration.ofSeconds(timeout) : null)
+        .withIsolation(jdbcIsolation(definition.getIsolationLevel()))
+        .withReadOnly(definition.isReadOnly()));
+  }
+
+  @Override
+  protected void prepareSynchronization(DefaultTransactionStatus status, TransactionDefinition definition) {
+    super.prepareSynchronization(status, definition);
+
+    Transaction transaction = vow.current().orElse(null);
+    if (status.isNewTransaction()) {
+      notifyBeginListeners(status, transaction);
+    } else if (status.hasTransaction() && !transaction.isLocal()) {
+      // Spring ignores the level of an inner method, which may have been the outermost one before Vow.
+      transaction.requireIsolation(jdbcIsolation(definition.getIsolationLevel()));
+      if (transaction.isJoined()) {
+        outermostMethods.putIfAbsent(transaction, status);
+      }
+    }
+  }
+
+  @Override
+  protected void prepareForCommit(DefaultTransactionStatus status) {
+    // A violated constraint then surfaces where the application expects it, and not after its response.
+    if (endOutermostMethod(status) && !status.isReadOnly()) {
+      flush();
+    }
+  }
+
+  @Override
+  protected void doSetRollbackOnly(DefaultTransactionStatus status) {
+    endOutermostMethod(status);
+    super.doSetRollbackOnly(status);
+  }
+
+  @Override
+  protected void doCommit(DefaultTransactionStatus status) {
+    Transaction transaction = vow.current().orElseThrow();
+    outermostMethods.remove(transaction);
+    try {
+      vow.jta().getTransaction().registerSynchronization(new DeferredSynchronizations(transaction));
+      vow.jta().commit();
+    } catch (RollbackException error) {
+      throw translate((RuntimeException) error.getCause(), transaction);
+    } catch (SystemException error) {
+      throw (RuntimeException) error.getCause();
+    }
+  }
+
+  @Override
+  protected void doRollback(DefaultTransactionStatus status) {
+    vow.current().ifPresent(outermostMethods::remove);
+    super.doRollback(status);
+  }
+
+  /** A local transaction fails as with Spring's own managers. For any other, the client reports the cause. */
+  @Override
+  protected boolean shouldCommitOnGlobalRollbackOnly() {
+    return vow.current().filter(transaction -> !transaction.isLocal()).isPresent();
+  }
+
+  @Override
+  protected boolean useSavepointForNestedTransaction() {
+    return true;
+  }
+
+  @Override
+  protected JtaTransactionObject doGetJtaTransaction(UserTransaction userTransaction) {
+    return new TransactionWithSavepoints(userTransaction);
+  }
+
+  private void notifyBeginListeners(TransactionStatus status, Transaction transaction) {
+    try {
+      beginListeners.forEach(listener -> listener.accept(transaction));
+    } catch (RuntimeException error) {
+      rollback(status); // The caller never receives the status.
+      throw error;
+    }
+  }
+
+  private boolean endOutermostMethod(TransactionStatus status) {
+    return vow.current().filter(transaction -> outermostMethods.remove(transaction, status)).isPresent();
+  }
+
+  /** Returns the exception that Spring's own managers throw after a failed flush or a failed local commit. */
+  private RuntimeException translate(RuntimeException error, Transaction transaction) {
+    if (!(error instanceof VowException)) {
+      return translators.orderedStream()
+          .<RuntimeException>map(translator -> translator.translateExceptionIfPossible(error))
+          .filter(Objects::nonNull)
+          .findFirst()
+          .orElse(error);
+    }
+
+    if (transaction.isLocal() && error.getCause() instanceof SQLException cause) {
+      return Objects.requireNonNullElse(new SQLExceptionSubclassTranslator().translate("commit", null, cause), error);
+    }
+    return error;
+  }
+
+  private final class TransactionWithSavepoints extends JtaTransactionObject implements SavepointManager {
+    TransactionWithSavepoints(UserTransaction userTransaction) {
+      super(userTransaction);
+    }
+
+    @Override
+    public Object createSavepoint() {
+      return vow.current().orElseThrow().setSavepoint();
+    }
+
+    @Override
+    public void rollbackToSavepoint(Object savepoint) {
+      ((Savepoint) savepoint).rollBack();
+    }
+
+    @Override
+    public void releaseSavepoint(Object savepoint) {
+      ((Savepoint) savepoint).release();
+    }
+  }
+}

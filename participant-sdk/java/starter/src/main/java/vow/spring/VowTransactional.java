@@ -1,0 +1,37 @@
+package vow.spring;
+
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Inherited;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+import org.springframework.transaction.annotation.Isolation;
+import vow.TransactionOptions;
+
+/**
+ * Runs a method in a transaction across databases and services, and runs it again after a transient failure.
+ *
+ * <p>Any exception rolls the transaction back, even a checked one. So does a {@code ResponseEntity} with an error status.
+ * If the thread already has a transaction, the method joins it. On a class, the annotation applies to its public methods.
+ */
+@Documented
+@Inherited
+@Retention(RetentionPolicy.RUNTIME)
+@Target({ElementType.METHOD, ElementType.TYPE})
+public @interface VowTransactional {
+  /** {@return the name in errors, traces and the console; by default that of the class and the method} */
+  String value() default "";
+
+  /** {@return the time limit of each attempt in seconds, or 0 for the property vow.timeout} */
+  int timeout() default 0;
+
+  /** {@return the greatest number of attempts} */
+  int attempts() default TransactionOptions.DEFAULT_ATTEMPTS;
+
+  /** {@return whether services with Seata's client may join} */
+  boolean registered() default false;
+
+  /** {@return the isolation level of this service's branches; on MySQL, the default is READ COMMITTED} */
+  Isolation isolation() default Isolation.DEFAULT;
+}

@@ -1,0 +1,120 @@
+package vow.spring.web;
+
+import java.io.ByteArrayInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.URI;
+import java.util.ArrayList;
+import java.util.List;
+import org.springframework.http.HttpHeaders;
+import org.springframework.http.HttpRequest;
+import org.springframework.http.HttpStatusCode;
+import org.springframework.http.client.ClientHttpRequestExecution;
+import org.springframework.http.client.ClientHttpRequestInterceptor;
+import org.springframework.http.client.ClientHttpResponse;
+import org.springframework.web.client.RestClient;
+import org.springframework.web.client.RestTemplate;
+import vow.Call;
+import vow.Transaction;
+import vow.Vow;
+import vow.VowException;
+import vow.spring.EscapeGuard;
+
+/**
+ * Makes the requests of a {@code RestClient} or {@code RestTemplate} a part of the thread's transaction. The starter adds
+ * this bean to the clients that are beans or come from Spring Boot's builders. Add it to any other client yourself.
+ */
+public final class VowInterceptor implements ClientHttpRequestInterceptor {
+  private final Vow vow;
+  private final EscapeGuard guard;
+
+  VowInterceptor(Vow vow, EscapeGuard guard) {
+    this.vow = vow;
+    this.guard = guard;
+  }
+
+  @Override
+  public ClientHttpResponse intercept(HttpRequest request, byte[] body, ClientHttpRequestExecution execution)
+      throws IOException {
+    Call call = begin(vow.current().orElse(null), request.getURI());
+    if (call == null) {
+      return execution.execute(request, body);
+    }
+
+    call.headers().forEach(request.getHeaders()::set);
+    ClientHttpResponse response = null;
+    try {
+      response = execution.execute(request, body);
+      return complete(call, response);
+    } catch (IOException | RuntimeException error) {
+      if (response != null) {
+        response.close();
+      }
+      throw error instanceof VowException own ? own : call.fail(error);
+    }
+  }
+
+  /** Returns the call, or null for a request outside the transaction, which may be null too. */
+  Call begin(Transaction transaction, URI uri) {
+    if (transaction != null) {
+      return transaction.call(uri);
+    }
+
+    if (vow.isParticipant(uri)) {
+      guard.check("the service " + uri.getHost());
+    }
+    return null;
+  }
+
+  void addTo(RestClient.Builder builder) {
+    builder.requestInterceptors(this::putFirst);
+  }
+
+  void addTo(RestTemplate template) {
+    List<ClientHttpRequestInterceptor> interceptors = new ArrayList<>(template.getInterceptors());
+    putFirst(interceptors);
+    template.setInterceptors(interceptors);
+  }
+
+  static boolean isProblem(int status, String contentType) {
+    return status >= 400 && contentType != null && contentType.startsWith(Call.PROBLEM_TYPE);
+  }
+
+  /** A load balancer's interceptor replaces the name of the service with an address. */
+  private void putFirst(List<ClientHttpRequestInterceptor> interceptors) {
+    interceptors.remove(this);
+    interceptors.add(0, this);
+  }
+
+  private static ClientHttpResponse complete(Call call, ClientHttpResponse response) throws IOException {
+    int status = response.getStatusCode().value();
+    HttpHeaders headers = response.getHeaders();
+    byte[] problem = isProblem(status, headers.getFirst(HttpHeaders.CONTENT_TYPE)) ? response.getBody().readAllBytes() : null;
+
+    call.complete(status, headers.getFirst(Call.BRANCHES_HEADER), problem);
+    return problem == null ? response : new ResponseWithBody(response, new ByteArrayInputStream(problem));
+  }
+
+  /** A response whose body has already been read. */
+  private record ResponseWithBody(ClientHttpResponse original, InputStream getBody) implements ClientHttpResponse {
+    @Override
+    public HttpStatusCode getStatusCode() throws IOException {
+      return original.getStatusCode();
+    }
+
+    @Override
+    public String getStatusText() throws IOException {
+      return original.getStatusText();
+    }
+
+    @Override
+    public HttpHeaders getHeaders() {
+      return original.getHeaders();
+    }
+
+    @Override
+    public void close() {
+      original.close();
+    }
+  }
+}
