@@ -97,6 +97,9 @@ nav:
           - develop/go/databases.md
       - Java:
           - develop/java/README.md
+          - develop/java/configuration.md
+          - develop/java/seata-client.md
+          - develop/java/seata-quick-start.md
           - develop/java/connecting.md
           - develop/java/migrating-from-seata.md
       - C++:
@@ -162,6 +165,7 @@ nav:
       - reference/configuration.md
       - Python SDK: repository/participant-sdk/python/README.md
       - Go SDK: repository/participant-sdk/go/README.md
+      - Java SDK: repository/participant-sdk/java/README.md
       - C++ SDK: reference/cpp-sdk.md
       - reference/http-api.md
       - reference/saga-definitions.md

@@ -20,6 +20,7 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2027-01-01T00:00:00Z</project.build.outputTimestamp>
+    <!-- The project's build directory, as seen from a module. -->
     <output>${project.basedir}/../../../build/java</output>
   </properties>
 
@@ -67,6 +68,14 @@
           <version>3.1.4</version>
         </plugin>
         <plugin>
+          <artifactId>maven-deploy-plugin</artifactId>
+          <version>3.1.4</version>
+        </plugin>
+        <plugin>
+          <artifactId>maven-source-plugin</artifactId>
+          <version>3.3.1</version>
+        </plugin>
+        <plugin>
           <artifactId>maven-dependency-plugin</artifactId>
           <version>3.6.1</version>
         </plugin>
@@ -83,12 +92,25 @@
   </build>
 
   <profiles>
+    <profile>
+      <id>parent</id>
+      <activation>
+        <file>
+          <exists>${basedir}/core/pom.xml</exists>
+        </file>
+      </activation>
+      <properties>
+        <output>${project.basedir}/../../build/java</output>
+      </properties>
+    </profile>
+
     <!-- These modules are not for applications, and need many more libraries. -->
     <profile>
       <id>development</id>
       <modules>
         <module>conformance</module>
         <module>tests</module>
+        <module>../../bench/java</module>
       </modules>
     </profile>
   </profiles>

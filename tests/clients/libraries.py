@@ -115,6 +115,16 @@ def go_versions(module):
     return Versions(list(dict.fromkeys([pinned.strip(), newest.strip()])))
 
 
+def java_versions(name):
+    """Returns the versions in the build of the Java SDK's tests, which pins them in properties or in a dependency."""
+    poms = "".join((ROOT / "participant-sdk/java" / path).read_text() for path in ("pom.xml", "tests/pom.xml"))
+    key = name.removesuffix("-spring-boot-starter")
+    versions = re.findall(rf"(?:<{key}\.version>|<artifactId>{name}</artifactId>\s*<version>)(\d[^<]*)", poms)
+    if not versions:
+        raise NotCovered("the tests of the Java SDK do not depend on it")
+    return Versions(versions)
+
+
 def debian_versions(package):
     if not re.search(rf"[ (]{re.escape(package)}\s", (ROOT / "tools/dev/packages.sh").read_text()):
         raise NotCovered(f"no check installs {package}")
@@ -136,6 +146,8 @@ def find_versions(row):
     if row.name == "Seata's client":
         lists = re.findall(r"versions\+?=\((.*?)\)", (ROOT / "tools/dev/clients.sh").read_text())
         return Versions(" ".join(lists).split())
+    if row.language == "Java":
+        return java_versions(row.name)
     raise NotCovered("tests/clients/libraries.py does not know its tests")
 
 

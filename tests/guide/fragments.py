@@ -44,9 +44,28 @@ def line_of(block):
     return page, int(fence) + 1
 
 
-def check_java(fragments, *_):
-    places = [block.place for blocks in fragments.values() for block in blocks]
-    raise Failure("these Java fragments are not excerpts of tested code: " + ", ".join(places))
+def java_source(block, name, imports):
+    """Returns a class whose line numbers are those of the page. A fragment with an annotation declares members."""
+    has_members = block.text.startswith("@")
+    opening, closing = ("", "") if has_members else ("void fragment() throws Exception {", "}")
+    padding = "\n" * (line_of(block)[1] - 1)
+    return f"{imports} class {name} extends Common {{ {opening}{padding}{block.text}{closing}}}\n"
+
+
+def check_java(fragments, _, directory):
+    common = context_of("common", "java")
+    imports = " ".join(re.findall(r"(?m)^import .*;", common))
+    (directory / "Common.java").write_text(common)
+
+    for page, blocks in fragments.items():
+        for block in blocks:
+            name = f"{page.key}_line{line_of(block)[1]}"
+            (directory / f"{name}.java").write_text(java_source(block, name, imports))
+
+    libraries = toolchains.JAVA_BUILD / "vow-tests/dependency/*"
+    status, output = toolchains.run(["javac", "-proc:none", "-cp", libraries, *directory.glob("*.java")], directory)
+    if status != 0:
+        raise Failure(output)
 
 
 CPP_INCLUDE = re.compile(r"(?m)^#include .*$")

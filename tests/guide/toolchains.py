@@ -8,6 +8,7 @@ from page import ROOT
 
 VENV = ROOT / "build/clients/venv"
 GO_SDK = ROOT / "participant-sdk/go"
+JAVA_BUILD = ROOT / "build/java"
 
 
 def write_go_module(directory):
@@ -44,6 +45,8 @@ def install(language, options, programs, directory):
         variables["PATH"] = f"{programs}:{VENV}/bin:{os.environ['PATH']}"
     elif language == "go":
         write_go_module(directory)
+    elif language == "java":
+        (directory / "lib").symlink_to(JAVA_BUILD / "vow-conformance/dependency")
     elif language == "cpp":
         variables |= cpp_environment(options.prefix, directory)
         for name in ("g++", "c++"):

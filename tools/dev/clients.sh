@@ -41,7 +41,6 @@ build_sdk_programs() { # PRESET TEST_PRESET
     required_step "build the payments example" need_program VOW_SHOP_PAYMENTS "$1" examples/order-payment/shop-payments || return
   fi
   if selects_sdk Python || selects '^python_sdk\.'; then need_python_sdk test; fi
-  if selects_sdk Java; then required_step "build the Java conformance program" build_java_sdk || return; fi
   if selects_sdk Go || selects '^go_sdk\.'; then
     need_go
     required_step "build the Go conformance program" build_go_program
@@ -74,7 +73,12 @@ test_clients() { # dev|quick|release FILTER
 
   required_step "build vow" need_vow "$build_preset" || return 0
   if selects '^(conformance|mixed|messages|\w+_sdk)\.'; then build_sdk_programs "$build_preset" "$1" || return 0; fi
-  if selects '^agents\.'; then need_mysql; fi
+  if selects_guide Java; then
+    required_step "build the Java SDK" build_java_programs vow-conformance vow-tests || return 0
+  elif selects_sdk Java; then
+    required_step "build the Java SDK" build_java_programs vow-conformance || return 0
+  fi
+  if selects '^(agents|java_sdk)\.'; then need_mysql; fi
   if selects '^(seata|mixed)\.'; then build_seata_programs "$1" || return 0; fi
   if selects_kafka "$1"; then
     required_step "download Kafka" need_kafka || return 0

@@ -7,11 +7,16 @@ run_maven() { # POM ARGUMENT...
   MAVEN_OPTS="-XX:TieredStopAtLevel=1 ${MAVEN_OPTS:-}" run_logged "building $1" build/maven.log mvn --batch-mode --file "$@"
 }
 
-# Builds participant-sdk/java and its conformance program into build/java.
-build_java_sdk() {
+# Builds participant-sdk/java and programs that use it into build/java.
+build_java_programs() { # vow-conformance|vow-tests|vow-bench...
+  local artifact projects=''
+  for artifact in "$@"; do
+    rm -rf "build/java/$artifact"/{dependency,*.jar} # The class path has every file in them.
+    projects+=${projects:+,}:$artifact
+  done
+
   need_packages_of java
-  rm -rf build/java/vow-conformance/{dependency,*.jar} # The class path has every file in them.
-  run_maven participant-sdk/java/pom.xml -P development --projects conformance --also-make -Dmaven.test.skip package
+  run_maven participant-sdk/java/pom.xml -P development --projects "$projects" --also-make -Dmaven.test.skip package
 }
 
 # Builds tests/clients/seata into build/clients/seata-VERSION.

@@ -101,6 +101,21 @@
   <build>
     <directory>${output}/vow-tests-${spring-boot.version}</directory>
     <plugins>
+      <!-- The fragments of the guides are compiled against these libraries. -->
+      <plugin>
+        <artifactId>maven-dependency-plugin</artifactId>
+        <executions>
+          <execution>
+            <phase>package</phase>
+            <goals>
+              <goal>copy-dependencies</goal>
+            </goals>
+            <configuration>
+              <outputDirectory>${output}/vow-tests/dependency</outputDirectory>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>

@@ -85,7 +85,8 @@ def save_results(path, summary, history):
 def main():
     options = parse_options()
     if options.print_needs:
-        print(options.workload, *(sdk.name.lower() for sdk in options.sdks), *options.databases)
+        print(options.workload, *(sdk.name.lower() for sdk in options.sdks), *options.databases,
+              *(["java"] if options.agents else []))
         return 0
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the data directories are removed

@@ -49,11 +49,13 @@ class WorkerFault(ServiceFault):
 
 class LongServiceFault(ServiceFault):
     def applies_to(self, options):
-        return options.workload == "bank"  # The others do not measure how long a branch stays prepared.
+        return options.workload in ("bank", "languages")  # The others have no agents to compare or to rely on.
 
     def targets(self, system, options):
         """With agents, a service that they do not serve would test nothing new."""
         services = super().targets(system, options)
+        if options.workload == "languages":
+            return {name: service for name, service in services.items() if service.sdk.is_stateless}
         if not options.agents:
             return services
         return {name: service for name, service in services.items()

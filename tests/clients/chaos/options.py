@@ -106,7 +106,7 @@ def parse_options():
         parser.error("the workload amplify has its own retentions, and its own bounds for memory")
     if options.snapshots and options.workload != "snapshots":
         parser.error("only the workload snapshots takes snapshots")
-    if options.agents and (options.workload != "bank" or not set(options.databases) & set(AGENT_DATABASES)):
+    if options.agents and (options.workload not in ("bank", "languages") or not set(options.databases) & set(AGENT_DATABASES)):
         parser.error("--agents needs the workload bank, and one of the databases postgres, mysql and patroni")
     requested = options.faults
     options.faults = [fault for fault in requested if fault.applies_to(options)]

@@ -7,8 +7,8 @@ import threading
 
 from chaos.system import describe
 from conformance.program import Program
-from conformance.sdks import GO
-from mixed.java import JAVA
+from conformance.sdks import GO, JAVA
+from mixed.java import SEATA
 
 INTERVAL_SECONDS = 10
 # A fault makes a sample fail. It is retried soon, because a database may be available for only a few seconds between faults.
@@ -69,7 +69,7 @@ def node_sizes(node):
 
 
 def service_sizes(service):
-    if service.sdk is JAVA:  # It has neither code nor tables of Vow.
+    if service.sdk is SEATA:  # It has neither code nor tables of Vow.
         return
 
     database = service.database
@@ -79,8 +79,9 @@ def service_sizes(service):
         counts = database.query(";".join(f"SELECT count(*) FROM {table}" for table in tables))
         yield from zip(tables, map(int, counts))
 
-    # Go's conformance program runs under the race detector, whose own memory keeps growing.
-    if not (service.sdk is GO and isinstance(service, Program)):
+    # Go's conformance program runs under the race detector, whose own memory keeps growing. A JVM grows into its
+    # heap after each restart.
+    if not (service.sdk is GO and isinstance(service, Program)) and service.sdk is not JAVA:
         yield "service_memory", service.process.resident_bytes()
 
 

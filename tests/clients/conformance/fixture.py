@@ -66,12 +66,12 @@ class Bank:
         if isinstance(database, str):
             database = Database(servers().database(database))
         if sdk.is_stateless and database.name not in self.agents:
-            self.agents[database.name] = self.start_agent(database)
+            self.agents[database.name] = self.start_agent(database, environment)
         self.programs.append(Program(self.sandbox, sdk, self.cluster, database, environment, is_proxied))
         return self.programs[-1]
 
-    def start_agent(self, database):
-        agent = Agent(self.sandbox, self.cluster, {database.name: database.url}, name=f"{database.name}-agent")
+    def start_agent(self, database, environment=()):
+        agent = Agent(self.sandbox, self.cluster, {database.name: database.url}, f"{database.name}-agent", environment)
         agent.wait_until_serving()
         return agent
 

@@ -51,7 +51,7 @@ class Go(Examples, unittest.TestCase):
 
 class Java(Examples, unittest.TestCase):
     language = "java"
-    mistakes = ("not excerpts",)
+    mistakes = ("noSuchMethod",)
 
     @unittest.skipIf(QUICK, "nightly")
     def test_examples(self):

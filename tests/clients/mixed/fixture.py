@@ -7,11 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 from conformance.program import ACCOUNTS, Database, Program
 from conformance.sdks import SDKS
 from conformance.transfers import Transfer
-from mixed.java import JAVA, JavaDatabase, JavaProgram
+from mixed.java import SEATA, JavaDatabase, JavaProgram
 from processes import wait_until
 from servers import Cluster, Mysql, Postgres, Sandbox
 
-LANGUAGES = (JAVA, *SDKS)
+LANGUAGES = (SEATA, *SDKS)
 
 
 class MixedTest(unittest.TestCase):
@@ -50,7 +50,7 @@ class MixedTest(unittest.TestCase):
 
     @classmethod
     def _start_program(cls, language, server, access_key):
-        if language is JAVA:
+        if language is SEATA:
             settings = {"accessKey": access_key, "secretKey": cls._secret_keys[access_key]} if cls.is_secure else {}
             return JavaProgram(cls.sandbox, cls.cluster, JavaDatabase(server), settings)
 
@@ -111,7 +111,7 @@ class MixedTest(unittest.TestCase):
         """Yields each kind of unfinished work. The cheapest queries come first."""
         yield "transactions", self.cluster.unfinished_transactions()
         yield "row locks", self.cluster.row_lock_holders()
-        for program in (self.near[JAVA], self.far[JAVA]):
+        for program in (self.near[SEATA], self.far[SEATA]):
             yield "undo records", program.database.undo_records()
         for server in self.servers:
             yield "prepared branches", server.prepared_branches()

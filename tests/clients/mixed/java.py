@@ -2,15 +2,12 @@
 import re
 
 from conformance.program import Database, Program
-from conformance.sdks import Sdk
+from conformance.sdks import JVM_FLAGS, Sdk
 from seata.service import JDBC_URLS, java_command, raft_registry, seata_tables
 from servers import SERVICE
 
-JAVA = Sdk("Java", command=())
+SEATA = Sdk("Seata", command=())
 TIMEOUT_MS = 30_000
-# These flags shorten a start, which a chaos run repeats many times.
-JVM_FLAGS = ("-Xms256m", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions",
-             "-XX:-BytecodeVerificationRemote")
 
 
 class JavaDatabase(Database):
@@ -39,7 +36,7 @@ class JavaProgram(Program):
 
     def __init__(self, sandbox, cluster, database, settings=()):
         self._settings = raft_registry(cluster) | dict(settings)
-        super().__init__(sandbox, JAVA, cluster, database, is_proxied=False)
+        super().__init__(sandbox, SEATA, cluster, database, is_proxied=False)
         self.modes = ("at", "xa", "tcc")
 
     def deploy(self):
@@ -50,7 +47,7 @@ class JavaProgram(Program):
         command = java_command("vow.bank.Bank", properties, flags=JVM_FLAGS)
 
         # Tomcat creates files in its working directory.
-        self.process = self._sandbox.spawn(f"{self.name}-Java-{self.port}", command, directory=self._sandbox.directory())
+        self.process = self._sandbox.spawn(f"{self.name}-Seata-{self.port}", command, directory=self._sandbox.directory())
         self.process.wait_for_port(self.port)
 
     def call(self, work):

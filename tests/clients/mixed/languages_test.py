@@ -5,7 +5,7 @@ from conformance.calls import in_sequence
 from conformance.fixture import nightly
 from conformance.sdks import SDKS
 from mixed.fixture import LANGUAGES, MixedTest
-from mixed.java import JAVA
+from mixed.java import SEATA
 from servers import Mysql, Postgres
 
 FAIL = {"fail": True}
@@ -61,16 +61,16 @@ class WithAccessControl(MixedTest):
             # A denied rollback would have failed the call instead.
             self.assertRegex(f"{response.get('code')} {response['message']}", f"VOW-2101|{FAILED_COMMIT}")
 
-        self.for_each_route(self.pairs(callees=[JAVA]), scenario)
+        self.for_each_route(self.pairs(callees=[SEATA]), scenario)
 
     def test_sdk_callee_rolls_back_although_its_caller_ignores_the_failure(self):
         """The callee fails after its own call has registered a branch, so it sends a refused vote."""
         def scenario(transfer):
             response = self.assert_runs(transfer, with_callee(transfer, FAIL, IGNORE), "rolled_back")
-            if transfer.programs[0].sdk is JAVA:
+            if transfer.programs[0].sdk is SEATA:
                 self.assertIn(FAILED_COMMIT, response["message"])
 
-        self.for_each_route([[*pair, self.far[JAVA]] for pair in self.pairs(callees=SDKS)], scenario)
+        self.for_each_route([[*pair, self.far[SEATA]] for pair in self.pairs(callees=SDKS)], scenario)
 
     def test_each_initiator_spans_all_languages(self):
         sides = (self.near, self.far, self.near, self.far)
@@ -83,8 +83,8 @@ class WithAccessControl(MixedTest):
     def test_initiator_whose_only_branches_are_in_java(self):
         for sdk, (fields, outcome) in itertools.product(SDKS, (({}, "committed"), (FAIL, "rolled_back"))):
             with self.subTest(initiator=sdk.name, outcome=outcome):
-                transfer = self.transfer([self.near[JAVA], self.far[JAVA]])
-                work = {"call": self.near[JAVA].call(transfer.work())} | fields
+                transfer = self.transfer([self.near[SEATA], self.far[SEATA]])
+                work = {"call": self.near[SEATA].call(transfer.work())} | fields
 
                 response = self.near[sdk].post("/run", work=work, timeout_ms=30_000, attempts=1, registered=True)
                 self.assertEqual(response["outcome"], outcome, response)
@@ -95,14 +95,14 @@ class WithAccessControl(MixedTest):
             with self.subTest(callee=sdk.name):
                 failed = self.transfer([self.far[sdk]])
                 failed.outcome = "rolled_back"
-                transfer = self.transfer([self.near[JAVA], self.near[sdk]])
+                transfer = self.transfer([self.near[SEATA], self.near[sdk]])
 
                 call = self.far[sdk].call(failed.work() | FAIL) | IGNORE
                 self.assert_runs(transfer, {"call": call, "then": transfer.work()}, "committed")
 
     def call_twice_from_java(self, sdk, call_options, outcome):
         """Runs a transaction in which a Java service sends two different requests to one service of the SDK."""
-        java, callee = self.far[JAVA], self.far[sdk]
+        java, callee = self.far[SEATA], self.far[sdk]
         transfer = self.transfer([self.near[sdk], java])
         deposits = [self.transfer([callee]) for _ in range(2)]
 
@@ -118,11 +118,11 @@ class WithAccessControl(MixedTest):
 
     def test_java_caller_that_copies_its_headers_cannot_lose_a_request(self):
         for sdk, options in itertools.product(SDKS, ({}, IGNORE)):
-            with self.subTest(callee=sdk.name, **options), self.assert_logs(self.far[JAVA], "VOW-5073"):
+            with self.subTest(callee=sdk.name, **options), self.assert_logs(self.far[SEATA], "VOW-5073"):
                 self.call_twice_from_java(sdk, {"copy_headers": True} | options, "rolled_back")
 
     def test_callee_without_middleware_fails_the_caller(self):
-        java = self.far[JAVA]
+        java = self.far[SEATA]
         for sdk in SDKS:
             with self.subTest(caller=sdk.name):
                 transfer = self.transfer([self.near[sdk]])
@@ -141,7 +141,7 @@ class WithAccessControl(MixedTest):
                                             registered=False)
             self.assertEqual(response["code"], "VOW-5020")
 
-        self.for_each_route(self.pairs(SDKS, [JAVA]), scenario)
+        self.for_each_route(self.pairs(SDKS, [SEATA]), scenario)
 
 
 @nightly

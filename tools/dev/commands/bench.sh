@@ -6,7 +6,7 @@
 #   --delay-us N  round-trip time between hosts, for xa_pg, xa_mysql and xa_mariadb
 #   --json FILE   also write the results to FILE: an object if exactly one benchmark is named, otherwise an array
 #
-# VOW_BINARY names the binary that compare, messages, sdks, seata and snapshots use, instead of building it.
+# VOW_BINARY names the binary that compare, java, messages, sdks, seata and snapshots use, instead of building it.
 # The last line of each benchmark's output is its result as a JSON object.
 
 names=() options=() delay=() json=''
@@ -40,7 +40,7 @@ need_packages_of bench
 configure release
 mapfile -t known < <(cmake --build --preset release --target help | sed -n 's/^bench_\([a-z0-9_]*\): phony$/\1/p')
 ((${#known[@]} > 0)) || die "found no benchmark targets"
-known+=(compare messages seata sdks snapshots) # scripts, not targets
+known+=(compare java messages seata sdks snapshots) # scripts, not targets
 for name in "${names[@]}"; do
   [[ " ${known[*]} " == *" $name "* ]] || usage_error "unknown benchmark '$name'; choose from: ${known[*]}"
   ((${#delay[@]} == 0)) || [[ $name =~ ^xa_(pg|mysql|mariadb)$ ]] || usage_error "$name does not support --delay-us"
@@ -55,14 +55,13 @@ elif ((${#names[@]} == 1)); then
   as_array=false
 fi
 [[ " ${names[*]} " != *" locks "* ]] || need_packages_of bench_locks
-if [[ " ${names[*]} " =~ \ (compare|seata)\  ]]; then
+if [[ " ${names[*]} " =~ \ (compare|java|seata)\  ]]; then
   need_packages_of java
   { build_seata_clients 2.6.0 && run_maven bench/seata/pom.xml dependency:build-classpath; } || exit
 fi
-if [[ " ${names[*]} " =~ \ xa_(pg|mysql)\  ]]; then
-  need_packages_of java
-  run_maven bench/xa/atomikos/pom.xml compile dependency:build-classpath || exit
-  atomikos=$PWD/build/clients/atomikos/classes:$(<build/clients/atomikos/classpath)
+if [[ " ${names[*]} " =~ \ (java|xa_pg|xa_mysql)\  ]]; then
+  build_java_programs vow-bench || exit
+  atomikos="$PWD/build/java/vow-bench/*:$PWD/build/java/vow-bench/dependency/*"
 fi
 [[ " ${names[*]} " != *" xa_latency "* ]] || need_packages_of bench_compare
 if [[ " ${names[*]} " == *" sdks "* ]]; then
@@ -71,7 +70,7 @@ fi
 if [[ " ${names[*]} " == *" messages "* ]]; then
   { need_python_sdk test && need_kafka; } || exit
 fi
-if [[ " ${names[*]} " == *" xa_mysql "* && -z ${VOW_MYSQLD:-} ]]; then
+if [[ " ${names[*]} " == *" java "* || " ${names[*]} " == *" xa_mysql "* && -z ${VOW_MYSQLD:-} ]]; then
   need_mysql
   [ -x build/mysql/mysqld ] || die "there is no MySQL server; set VOW_MYSQLD to the path of one"
 fi

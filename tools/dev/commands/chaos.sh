@@ -4,7 +4,7 @@
 #
 #   WORKLOAD          bank: transfers between databases
 #                     frameworks: transfers through Django, FastAPI, GORM and Asio, behind a retrying proxy
-#                     languages: transfers through Java with Seata's client, C++, Go and Python, from each initiator
+#                     languages: transfers through C++, Go, Java, Python and Seata's client, from each initiator
 #                     messages: transfers that publish messages, which two relays deliver to Kafka and over HTTP
 #                     snapshots: transfers in all SDKs and Seata XA, which the SDKs' snapshots and `vow dump` must see whole
 #                     disaster: transfers while all coordinator data is lost, and then restored by the runbook's commands
@@ -24,12 +24,12 @@
 #   --faults LIST     worker_kill, service_kill, service_pause, leader_kill, relay_kill, relay_pause, broker_kill, restart,
 #                     and the database failovers: crash, switchover, silent, frozen, read_only, renamed, double_failover,
 #                     cancelled_waits, killed_waits, crashed_waits;
-#                     for bank only: service_down (for 30 s), and with --agents: agent_kill, agent_pause;
+#                     for bank and languages only: service_down (for 30 s), and with --agents: agent_kill, agent_pause;
 #                     for disaster only: data_loss, total_loss (without a backup)
 #   --sdks LIST       cpp, python, go
 #   --databases LIST  postgres, mysql, mariadb, sqlite, patroni (PostgreSQL under Patroni, behind HAProxy)
 #   --agents          for bank: two agents serve PostgreSQL and MySQL, where no branch may then stay prepared for more
-#                     than 15 s; with or without them, the last line has the longest such time as `longest_prepared_s`
+#                     than 15 s, and the stateless SDKs take part; with or without them, the last line has the longest such time as `longest_prepared_s`
 #   --callers N       the number of concurrent callers (default: 6)
 #   --rate N          the most operations per second, of all callers together (default: no limit)
 #   --max-pause S     the time after a promotion within which commits must resume (default: 10)
@@ -42,7 +42,7 @@
 # A run lasts until it has reached every given minimum. A list is separated by commas. By default, a workload gets every
 # fault that its guarantee covers, and every database but patroni, with these exceptions:
 #   frameworks  postgres and mysql
-#   languages   postgres and mysql; always includes Java
+#   languages   postgres and mysql; always includes Java and the agents
 #   messages    postgres, mysql and mariadb, at a rate of 10; each commit publishes at least 40 messages
 #   snapshots   postgres and mysql, at a rate of 20; always includes Java
 #   disaster    a rate of 20; needs at least four services
@@ -69,7 +69,7 @@ needs() { [[ " $needed " == *" $1 "* ]]; } # WORKLOAD_OR_SDK_OR_DATABASE
 # These may install packages. They come first, so that sudo does not prompt after a long build.
 if [ "$needed" != amplify ]; then need_packages_of chaos; fi
 if needs frameworks; then need_packages_of chaos_frameworks; fi
-if needs languages || needs snapshots; then need_packages_of java; fi
+if needs java || needs snapshots; then need_packages_of java; fi
 if needs snapshots; then need_packages_of chaos_snapshots; fi
 if needs messages; then need_kafka; fi
 if needs python || needs messages; then need_python_sdk test; fi
@@ -83,6 +83,7 @@ fi
 
 need_vow release
 if needs languages || needs snapshots; then build_seata_clients 2.6.0; fi
+if needs java; then build_java_programs vow-conformance; fi
 if needs frameworks; then
   if needs cpp; then need_program VOW_ASIO_BANK release examples/frameworks/asio/bank_asio; fi
   if needs go; then go build -C examples/frameworks/gorm -o "$PWD/build/clients/bank-gorm" .; fi

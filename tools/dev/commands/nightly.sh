@@ -112,7 +112,7 @@ declare -A package_lists=([clients]="test java go python schema_change" [package
   [openapi]="openapi-test python" [amplify]=build [attacks]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
   [console]=console-test [frameworks]="chaos chaos_frameworks go python" [bench]="bench bench_compare bench_locks java go python"
   [languages]="chaos java go python" [messages]="chaos java go python" [snapshots]="chaos chaos_snapshots java go python"
-  [disaster]="chaos go python" [agents]="chaos go python" [libraries]="test go python")
+  [disaster]="chaos go python" [agents]="chaos java go python" [libraries]="test go python")
 for check in "${checks[@]}"; do
   read -ra lists <<<"${package_lists[$check]:-test}"
   need_packages_of "${lists[@]}"

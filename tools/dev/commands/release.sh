@@ -7,7 +7,7 @@
 #   debian13   the same for Debian 13; needs Docker
 #   image      the container image as an archive; needs Docker
 #   chart      the Helm chart; needs Helm, or micromamba to install it
-#   sdks       the wheel of the Python SDK, and the source of the Go SDK
+#   sdks       the wheel of the Python SDK, the source of the Go SDK, and a Maven repository with the Java SDK
 #
 # The files are for this machine's architecture. Vow is compiled twice: in build/release for the first two parts, and in
 # Docker for the next two. VOW_BINARY names the binary for the archive, instead of building it.
@@ -17,6 +17,8 @@
 
 # shellcheck source=tools/dev/languages.sh
 source tools/dev/languages.sh
+# shellcheck source=tools/dev/maven.sh
+source tools/dev/maven.sh
 
 all_parts=(archive debian12 debian13 image chart sdks)
 dist=$PWD/build/dist
@@ -39,6 +41,7 @@ check_versions() {
   expect_version_in docker/helm/shop/values.yaml '  shop: vow-shop:'
   expect_version_in docker/helm/shop/values.yaml '  vow: vow:'
   expect_version_in participant-sdk/python/pyproject.toml 'version = "'
+  expect_version participant-sdk/java/pom.xml "$(sed -n 's|^  <version>\(.*\)</version>|\1|p' participant-sdk/java/pom.xml)"
   # The Go module has no version other than its tag.
   for tag in $(git tag --points-at HEAD 'v*' 'participant-sdk/go/v*' 2>/dev/null); do
     expect_version "the tag $tag" "${tag##*v}"
@@ -101,7 +104,7 @@ release_image() {
 release_chart() { helm package docker/helm/vow --destination "$dist" >&2; }
 
 release_sdks() {
-  local go=$work/vow-go-$version
+  local go=$work/vow-go-$version java=$work/vow-java-$version
   # shellcheck disable=SC2119 # no extras
   need_python_sdk
   run_logged "building the wheel" "$work/wheel.log" \
@@ -114,6 +117,13 @@ release_sdks() {
   rm -r "$go/integration"
   find "$go" -name '*_test.go' -delete
   pack "vow-go-$version" "vow-go-$version.tar.gz"
+
+  rm -rf "$java"
+  run_maven participant-sdk/java/pom.xml -Dmaven.test.skip -Dmaven.install.skip -DaltDeploymentRepository="release::file://$java" \
+    package source:jar-no-fork javadoc:jar deploy:deploy || exit 1
+  find "$java" -name 'maven-metadata.xml*' -delete # They have the time of the build.
+  cp LICENSE "$java"
+  pack "vow-java-$version" "vow-java-$version.tar.gz"
 }
 
 need_helm() {
@@ -134,7 +144,7 @@ need_tools_of() { # PART
     archive | debian12) need_debian12 "$1" ;;
     debian13 | image) need_docker ;;
     chart) need_helm ;;
-    sdks) need_packages_of python ;;
+    sdks) need_packages_of python java ;;
   esac
 }
 

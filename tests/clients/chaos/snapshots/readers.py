@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from chaos.nemesis import STALL_SECONDS
 from chaos.snapshots.ledger import Contents, statements
 from chaos.system import describe
-from mixed.java import JAVA
+from mixed.java import SEATA
 from processes import wait_until
 
 # After this time, a reader turns to other databases, which may have no stuck branch.
@@ -36,7 +36,7 @@ class Failure:
 
 def resource_of(service):
     """Returns the name under which the `xa` branches of a service are registered."""
-    return service.database.jdbc_url.partition("?")[0] if service.sdk is JAVA else service.name
+    return service.database.jdbc_url.partition("?")[0] if service.sdk is SEATA else service.name
 
 
 def request_snapshot(reader, services, **options):
@@ -49,7 +49,7 @@ def request_snapshot(reader, services, **options):
 class Readers:
     def __init__(self, services, ledger):
         self._services, self._ledger = services, ledger
-        self.programs = [service for service in services if service.sdk is not JAVA]
+        self.programs = [service for service in services if service.sdk is not SEATA]
         self._errors = []  # in the data of snapshots
         self.counts = dict.fromkeys(self.programs, 0)  # of the snapshots that have returned data
         self.failures = []

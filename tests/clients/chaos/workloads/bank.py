@@ -10,7 +10,7 @@ from chaos.lock_time import lock_time, longest_prepared
 from chaos.nemesis import inject_faults
 from chaos.system import System, describe
 from conformance.program import ACCOUNTS, Database, Program
-from conformance.sdks import PYTHON, STATELESS_SDKS
+from conformance.sdks import JAVA, PYTHON, STATELESS_SDKS
 from conformance.transfers import Transfer
 
 # The branches of a dead process keep their rows locked for a while. With few accounts, that would stop the load.
@@ -39,8 +39,8 @@ class Bank:
         placements = self._place(options.sdks, list(system.servers.values()))
         if len(placements) == 1:
             placements *= 2
-        if options.agents and PYTHON in options.sdks:
-            placements += self._place(STATELESS_SDKS, system.agent_servers())
+        if options.agents:
+            placements += self._place(self._stateless_sdks(options), system.agent_servers())
         for sdk, server in placements:
             database = Database(server)
             add_accounts(database)
@@ -71,6 +71,10 @@ class Bank:
     def _admit(self, cluster):
         """Returns the environment with the credentials of the services."""
         return cluster.admit_services()
+
+    def _stateless_sdks(self, options):
+        """Returns those that join the agents. The reference participant needs the packages of the Python SDK."""
+        return STATELESS_SDKS if PYTHON in options.sdks else [JAVA]
 
     def _place(self, sdks, servers):
         """Returns the SDK and the server of each service."""

@@ -1,4 +1,4 @@
-"""Transfers through Seata's Java client and the three SDKs, from each of them as the initiator."""
+"""Transfers through Seata's Java client and the four SDKs, from each of them as the initiator."""
 import collections
 import functools
 import random
@@ -6,13 +6,15 @@ from concurrent.futures import ThreadPoolExecutor
 
 from chaos.faults import one_round
 from chaos.history import Operation
+from chaos.lock_time import lock_time
 from chaos.system import describe
 from chaos.workloads.bank import Bank, add_accounts, choose_account
+from conformance.sdks import JAVA
 from conformance.transfers import Transfer
-from mixed.java import JAVA, TIMEOUT_MS, JavaDatabase, JavaProgram
+from mixed.java import SEATA, TIMEOUT_MS, JavaDatabase, JavaProgram
 
-# There are eight services to kill, but only one leader.
-REPEATS = {"service_kill": 6, "service_pause": 2, "leader_kill": 2}
+# There are ten services to kill, but only one leader.
+REPEATS = {"service_kill": 8, "service_pause": 2, "leader_kill": 2}
 # These failovers need the adapters of Vow's SDKs, which the Java bank lacks. ../README.md has the reasons.
 BEYOND_SEATA = ("read_only", "renamed", "cancelled_waits", "killed_waits", "crashed_waits")
 # Without it, a JDBC driver waits forever for a primary that is frozen or silent. The drivers differ in their units.
@@ -28,11 +30,13 @@ class DatabaseWithTimeout(JavaDatabase):
 
 
 class Languages(Bank):
-    defaults = {"databases": ["postgres", "mysql"], "faults": one_round(REPEATS, without=BEYOND_SEATA)}
+    defaults = {"databases": ["postgres", "mysql"], "agents": True, "faults": one_round(REPEATS, without=BEYOND_SEATA)}
 
     def __init__(self, sandbox, options):
         super().__init__(sandbox, options)
-        self.checkers = (*self.checkers, self.undo_records, row_locks)
+
+        # Only the timeout ends a registered transaction whose initiator has died, so the agents' limit does not hold.
+        self.checkers = (*(checker for checker in self.checkers if checker is not lock_time), self.undo_records, row_locks)
         self._java_services = start_java_services(self.system, DatabaseWithTimeout)
         self._services.extend(self._java_services)
 
@@ -45,15 +49,18 @@ class Languages(Bank):
         transfer = Transfer(services, [choose_mode(service, account, chooser) for service in services], account)
 
         # Native transactions compete for the same rows.
-        is_registered = any(service.sdk is JAVA for service in services) or chooser.random() < 0.5
+        is_registered = any(service.sdk is SEATA for service in services) or chooser.random() < 0.5
         kind = f"{services[0].sdk.name.lower()}_initiates" if is_registered else "native"
 
         send = functools.partial(run_transaction, is_registered=is_registered, culprit=chooser.randrange(len(services)))
         fails = chooser.random() < 0.1
         return Operation(kind, services, transfer.modes, functools.partial(self._run, send, transfer, fails))
 
+    def _stateless_sdks(self, options):
+        return [JAVA]
+
     def _choose_services(self, chooser, account):
-        """Returns one service of each language, or any two, in the order of the calls."""
+        """Returns one service of each client, or any two, in the order of the calls."""
         if chooser.random() < 0.7:
             shuffled = chooser.sample(self._services, len(self._services))
             services = {service.sdk: service for service in shuffled}.values()
@@ -75,7 +82,9 @@ class Languages(Bank):
         committed = [operation for operation in history.operations if operation.outcome == "committed"]
         return super().statistics(history) | {
             "committed_by_kind": collections.Counter(sorted(operation.kind for operation in committed)),
-            "committed_in_four_languages": sum(len(operation.services) == 4 for operation in committed),
+            "committed_in_four_languages": sum(len(operation.services) > 2 for operation in committed),
+            "committed_with_java_called": sum(any(service.sdk is JAVA for service in operation.services[1:])
+                                              for operation in committed),
             "kills_by_target": collections.Counter(sorted(injection.target for injection in history.kills()))}
 
 
@@ -102,7 +111,7 @@ def row_locks(system, history, options):
 
 
 def choose_mode(service, account, chooser):
-    if service.sdk is not JAVA:
+    if service.sdk is not SEATA:
         return chooser.choice(service.modes)
 
     # A TCC action ignores global row locks, so its write to an account would block the rollback of an AT branch.
@@ -121,5 +130,5 @@ def add_failure(work, programs, position):
     for _ in range(position):
         work = work["call"]["work"]
 
-    is_java_callee = position > 0 and programs[position].sdk is JAVA
+    is_java_callee = position > 0 and programs[position].sdk is SEATA
     work["rollback" if is_java_callee else "fail"] = True

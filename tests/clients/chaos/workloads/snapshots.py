@@ -19,7 +19,7 @@ from chaos.workloads.bank import Bank, choose_account
 from chaos.workloads.languages import in_lock_order, start_java_services
 from conformance.pooler import Pooler
 from conformance.transfers import Transfer
-from mixed.java import JAVA, TIMEOUT_MS
+from mixed.java import SEATA, TIMEOUT_MS
 from processes import wait_until
 
 REPEATS = {"service_kill": 2, "leader_kill": 2}
@@ -57,7 +57,7 @@ class Snapshots(Bank):
         transfer = Transfer(services, ["xa"] * count, account)
 
         # A registered transaction has no shared branches.
-        has_java = any(service.sdk is JAVA for service in services)
+        has_java = any(service.sdk is SEATA for service in services)
         kind = "seata" if has_java else chooser.choice(("native", "shared"))
 
         send = functools.partial(self._send, kind)

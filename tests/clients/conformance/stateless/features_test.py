@@ -1,10 +1,13 @@
 """Local commits, messages and HTTP saga steps of a stateless participant."""
+import collections
+
 from conformance.calls import Journal
 from conformance.fixture import SHORT_TIMEOUT_MS, nightly, on_each_database, on_postgres, with_fault
 from conformance.messages.outbox import Topic, once
 from conformance.stateless.scenarios import StatelessTest, Step, for_each_stateless_sdk
 from conformance.transfers import MESSAGES
 from processes import wait_until
+from servers import VOW, output_of
 
 DUPLICATE_KEY = "INSERT INTO account VALUES (0, 0, 0)"
 UNTIL_RELEASED = 253402300800000
@@ -59,6 +62,55 @@ class Features(StatelessTest):
         initiator.network.heal()
 
         self.assertIn(len(connections), range(1, 4))
+
+    @on_postgres
+    def test_requests_and_round_trips_of_a_commit(self, bank, initiator, service):
+        if not self.sdk.is_ambient:
+            self.skipTest("the reference participant has no pool")
+
+        def count(program):
+            counts, latest = collections.Counter(), {}
+
+            def record(channel, connection, data, is_request):
+                counts[channel] += is_request and not latest.get(connection)  # A request may arrive in parts.
+                latest[connection] = is_request
+                return data
+
+            program.network.filter = record
+            return counts
+
+        # The pool checks an idle connection, and the SDK reads the table ID of a new one.
+        results = []
+        for _ in range(10):
+            counts = [count(program) for program in (initiator, service)]
+            self.assert_outcome(bank.transfer("xa").run(), "committed")
+            results.append([(each["coordinator"], each["database"]) for each in counts])
+        for program in (initiator, service):
+            program.network.heal()
+
+        # Each branch has two statements of its own.
+        self.assertIn([(2, 2 + 2), (1, 2 + 2)], results)
+
+    @nightly
+    def test_tls_with_a_token_or_a_certificate(self):
+        bank = self.private_bank("bank", secure=True)
+        cluster, files = bank.cluster, bank.cluster.certificates
+        with_token = cluster.admit_services()
+        cluster.admit_certificate("service", ["initiator", "participant"], "*")
+        with_certificate = {"VOW_CA_FILE": str(cluster.ca_file), "VOW_CERT_FILE": str(files / "service.crt"),
+                            "VOW_KEY_FILE": str(files / "service.key")}
+
+        # The reference participant has no client certificates.
+        initiator = bank.add(self.sdk, "postgres", with_token, is_proxied=False)
+        service = bank.add(self.sdk, "postgres", with_certificate if self.sdk.is_ambient else with_token, is_proxied=False)
+        self.assert_outcome(bank.transfer("xa").run(), "committed")
+
+        other_ca = bank.sandbox.directory()
+        output_of(VOW, "cert", "create-ca", "--dir", other_ca)
+        for change, code in (({"VOW_TOKEN": "unknown"}, "VOW-5046"), ({"VOW_CA_FILE": str(other_ca / "ca.crt")}, "VOW-5001")):
+            stranger = bank.add(self.sdk, initiator.database, with_token | change, is_proxied=False)
+            self.assertEqual(bank.transfer("xa", [stranger, service]).run().get("code"), code)
+        bank.check()
 
     @on_each_database
     def test_message_has_the_xid_even_if_it_precedes_the_begin(self, _, initiator, service):

@@ -59,6 +59,7 @@ final class Branches {
 
   /** Records the failure of a statement. Returns the error if it is transient, and otherwise null. */
   VowException onError(Branch branch, SQLException cause) {
+    branch.onError(cause);
     if (!branch.isTransient(cause)) {
       return null;
     }

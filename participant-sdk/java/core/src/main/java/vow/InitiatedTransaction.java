@@ -8,12 +8,14 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import vow.database.Branch;
 import vow.database.Database;
 import vow.database.XaBranch;
 import vow.internal.Deadline;
 import vow.internal.Errors;
 import vow.internal.Json;
+import vow.internal.Labels;
 import vow.internal.Names;
 import vow.internal.Request;
 import vow.internal.Response;
@@ -26,6 +28,7 @@ final class InitiatedTransaction extends Transaction {
   private static final int MAX_SAGAS = 16;
 
   final List<ObjectNode> sagas = new ArrayList<>();
+  String firstAttempt; // the xid of the earliest attempt that has had one, or null
 
   /** True once any party besides one branch may know the transaction, which rules out a local commit. */
   private volatile boolean needsTwoPhases;
@@ -226,6 +229,10 @@ final class InitiatedTransaction extends Transaction {
   }
 
   private ObjectNode describe(ObjectNode request) {
-    return vow.addTraceparent(request.put("name", name()));
+    Labels.addTo(request.put("name", name()), labels);
+    if (firstAttempt != null) {
+      Labels.addTo(request, Map.of("retry_of", firstAttempt));
+    }
+    return vow.addTraceparent(request);
   }
 }

@@ -24,11 +24,14 @@ final class Retries {
   }
 
   private <T, E extends Exception> T repeat(Work<T, E> work) throws E {
+    String firstXid = null;
     for (int number = 1; ; number++) {
       attempt = new InitiatedTransaction(vow, options, false);
+      attempt.firstAttempt = firstXid;
       try {
         return span("vow.attempt", () -> runAttempt(work));
       } catch (Exception error) {
+        firstXid = firstXid == null ? attempt.xid : firstXid;
         boolean willRetry = number < options.attempts() && permitsRetry(error);
         if (attempt.isRegistered() && attempt.isRolledBack()) {
           attempt.awaitRollback(error, willRetry);

@@ -1,5 +1,7 @@
 package vow;
 
+import java.util.LinkedHashMap;
+import java.util.Map;
 import vow.internal.Json;
 
 /**
@@ -8,11 +10,12 @@ import vow.internal.Json;
  * @param definition the definition as JSON, or the name of a saga as code as a JSON string
  * @param input a map, a record or any other value that Jackson can convert to JSON; may be null
  * @param key the idempotency key, or null; a start in a transaction needs none
+ * @param labels the labels by which {@code vow search} finds the saga
  */
-public record Saga(String definition, Object input, String key) {
+public record Saga(String definition, Object input, String key, Map<String, String> labels) {
   /** {@return a saga with this definition, which is JSON} */
   public static Saga of(String definition) {
-    return new Saga(definition, null, null);
+    return new Saga(definition, null, null, Map.of());
   }
 
   /** {@return a saga as code, which a service in another language runs} */
@@ -22,11 +25,18 @@ public record Saga(String definition, Object input, String key) {
 
   /** {@return a copy with an input} */
   public Saga withInput(Object value) {
-    return new Saga(definition, value, key);
+    return new Saga(definition, value, key, labels);
   }
 
   /** {@return a copy with a key, so that a repeated start returns the first saga} */
   public Saga withKey(String value) {
-    return new Saga(definition, input, value);
+    return new Saga(definition, input, value, labels);
+  }
+
+  /** {@return a copy with a further label} */
+  public Saga withLabel(String name, Object value) {
+    Map<String, String> all = new LinkedHashMap<>(labels);
+    all.put(name, String.valueOf(value));
+    return new Saga(definition, input, key, all);
   }
 }

@@ -10,6 +10,7 @@ import java.util.Locale;
 import vow.internal.Deadline;
 import vow.internal.Errors;
 import vow.internal.Json;
+import vow.internal.Labels;
 import vow.internal.Names;
 import vow.internal.Request;
 import vow.internal.Response;
@@ -54,10 +55,14 @@ public final class Sagas {
    * @param state its state
    * @param reason the reason for its abort, or an empty string
    * @param result its result as JSON, or null
+   * @param resultError the reason why the result could not be computed, or an empty string
    */
-  public record Status(State state, String reason, String result) {
-    /** {@return the result as this type, or null} */
+  public record Status(State state, String reason, String result, String resultError) {
+    /** {@return the result as this type, or null} It throws if the result could not be computed. */
     public <T> T resultAs(Class<T> type) {
+      if (!resultError.isEmpty()) {
+        throw new IllegalStateException("the saga has no result: " + resultError);
+      }
       return result == null ? null : Json.to(Json.parse(result.getBytes(UTF_8)), type);
     }
   }
@@ -109,7 +114,7 @@ public final class Sagas {
       boolean hasFinished = state != State.RUNNING && state != State.COMPENSATING;
       if (hasFinished || until.hasPassed() || Thread.currentThread().isInterrupted()) {
         JsonNode result = response.body().get("result");
-        return new Status(state, response.text("reason"), result == null ? null : result.toString());
+        return new Status(state, response.text("reason"), result == null ? null : result.toString(), response.text("result_error"));
       }
     }
   }
@@ -168,7 +173,7 @@ public final class Sagas {
       throw Errors.BAD_OPTIONS.with("the saga's definition is not a JSON object", "correct it, or use Saga.named()");
     }
 
-    ObjectNode request = Json.object().set("saga", definition);
+    ObjectNode request = Labels.addTo(Json.object(), Labels.validate(saga.labels())).set("saga", definition);
     return requireSmall("start", request.set("input", convert(saga.input())));
   }
 

@@ -7,6 +7,7 @@ import jakarta.transaction.Synchronization;
 import java.net.URI;
 import java.sql.SQLException;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -17,6 +18,7 @@ import vow.database.Branch;
 import vow.database.Database;
 import vow.internal.Deadline;
 import vow.internal.Errors;
+import vow.internal.Labels;
 import vow.internal.Names;
 
 /**
@@ -43,6 +45,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   volatile String xid; // null until it is needed
   volatile Deadline deadline; // null for a local transaction without a timeout
   volatile boolean isRollbackOnly;
+  Map<String, String> labels = Map.of();
 
   private volatile State state = State.ACTIVE;
   private final AtomicReference<VowException> failure = new AtomicReference<>();
@@ -79,6 +82,13 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   /** {@return whether another party decides the outcome, as for a called service or a saga step} */
   public boolean isJoined() {
     return true;
+  }
+
+  /** Adds a label, by which {@code vow search} finds the transaction. Only those of the initiator have an effect. */
+  public void label(String name, Object value) {
+    Map<String, String> all = new LinkedHashMap<>(labels);
+    all.put(name, String.valueOf(value));
+    labels = guarded(() -> Labels.validate(all));
   }
 
   /** Prevents the commit. */

@@ -33,10 +33,12 @@ public class Bank {
     // The JDK's client would repeat a GET whose connection closes.
     System.setProperty("jdk.httpclient.redirects.retrylimit", "1");
 
+    // Without a timeout, the pool would wait forever for its login at a frozen primary. The drivers differ in the unit.
     URI database = URI.create(System.getenv("BANK_DATABASE"));
+    int socketTimeout = database.getScheme().equals("mysql") ? 5000 : 5;
     SpringApplication.run(Bank.class, "--spring.datasource.username=" + database.getUserInfo(),
-        "--spring.datasource.url=jdbc:%s://%s:%d%s".formatted(
-            database.getScheme(), database.getHost(), database.getPort(), database.getPath()));
+        "--spring.datasource.url=jdbc:%s://%s:%d%s?socketTimeout=%d".formatted(
+            database.getScheme(), database.getHost(), database.getPort(), database.getPath(), socketTimeout));
   }
 
   @Bean

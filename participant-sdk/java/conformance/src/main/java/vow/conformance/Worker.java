@@ -4,6 +4,7 @@ import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.UncheckedIOException;
+import java.net.URI;
 import java.sql.Connection;
 import java.util.List;
 import org.springframework.http.HttpMethod;
@@ -84,7 +85,7 @@ class Worker {
     String url = call.get("url").asText();
     String target = call.path("seata").asBoolean() ? url.replace("127.0.0.1", "[::ffff:127.0.0.1]") : url;
 
-    var request = http.method(HttpMethod.valueOf(call.path("method").asText("POST"))).uri(target);
+    var request = http.method(HttpMethod.valueOf(call.path("method").asText("POST"))).uri(URI.create(target));
     if (call.has("work")) {
       request.contentType(MediaType.APPLICATION_JSON).body(call.get("work").toString());
     }

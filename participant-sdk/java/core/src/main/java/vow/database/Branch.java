@@ -63,6 +63,9 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
     }
   }
 
+  /** Notes that a statement of the application has failed. */
+  public void onError(SQLException error) {}
+
   /** Throws unless this branch can be a part of a two-phase commit. */
   public void requireTwoPhase() {}
 

@@ -11,7 +11,9 @@ final class PostgresBranch extends XaBranch {
   private static final String LIMIT_LOCK_WAITS = "set local lock_timeout = " + 1000 * LOCK_TIMEOUT_SECONDS;
   /** Fails if the application has swallowed an error, or has ended the transaction. */
   private static final String NONCE = "pg_catalog.current_setting('vow.nonce')::bigint";
+  private static final String TRANSACTION_ABORTED = "25P02";
 
+  private SQLException abortingError; // the application's latest
   private boolean hadAutoCommit;
   private boolean hasLimitedLockWaits;
 
@@ -35,6 +37,13 @@ final class PostgresBranch extends XaBranch {
   @Override
   public boolean isTransient(SQLException error) {
     return hasState(error, "08", "57P", "40", "55P03", "25006");
+  }
+
+  @Override
+  public void onError(SQLException error) {
+    if (!state(error).equals(TRANSACTION_ABORTED)) {
+      abortingError = error;
+    }
   }
 
   @Override
@@ -85,6 +94,10 @@ final class PostgresBranch extends XaBranch {
     String state = state(error);
     String message = String.valueOf(error.getMessage());
 
+    if (state.equals(TRANSACTION_ABORTED) && abortingError != null) {
+      return Errors.ROLLBACK_ONLY.with(database.name(), "the application has ignored this error, which has aborted "
+          + "the transaction in PostgreSQL: " + abortingError.getMessage());
+    }
     if (state.equals("23502") && message.contains("scope") || state.equals("42P01") && message.contains("vow_")) {
       return notRegistered();
     }

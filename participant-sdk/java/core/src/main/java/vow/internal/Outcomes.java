@@ -24,7 +24,7 @@ public final class Outcomes {
   public static Outcome of(Response response) {
     return switch (response.verdict()) {
       case COMMITTED -> Outcome.COMMITTED;
-      case ROLLED_BACK -> Outcome.ROLLED_BACK;
+      case ROLLED_BACK, NOTHING_TO_COMMIT -> Outcome.ROLLED_BACK;
       default -> Outcome.UNKNOWN;
     };
   }

@@ -30,7 +30,7 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  * static VowCluster cluster = new VowCluster().database("orders", "postgresql://orders@localhost/orders");
  * }</pre>
  *
- * <p>It sets the system property {@code vow.endpoints}, which Spring Boot reads. All test classes with the same databases
+ * <p>It sets the system property {@code vow.endpoints}, which Spring Boot reads. All test classes with the same settings
  * share one cluster until the JVM exits, because Spring keeps their application contexts too.
  */
 public final class VowCluster implements BeforeAllCallback {
@@ -39,6 +39,7 @@ public final class VowCluster implements BeforeAllCallback {
 
   private final Map<String, Supplier<String>> databases = new LinkedHashMap<>();
   private final Map<String, String> environment = new HashMap<>();
+  private final List<String> extraFlags = new ArrayList<>();
 
   /** Creates a cluster without databases. */
   public VowCluster() {}
@@ -61,9 +62,15 @@ public final class VowCluster implements BeforeAllCallback {
     return this;
   }
 
+  /** Adds flags of {@code vow serve}, for example to name the services of HTTP saga steps. */
+  public VowCluster flags(String... flags) {
+    extraFlags.addAll(List.of(flags));
+    return this;
+  }
+
   /** {@return the value of vow.endpoints or VOW_ENDPOINTS} It starts the cluster if necessary. */
   public String endpoints() {
-    List<String> flags = new ArrayList<>();
+    List<String> flags = new ArrayList<>(extraFlags);
     databases.forEach((resource, url) -> flags.add("--db=" + resource + "=" + url.get()));
 
     synchronized (ENDPOINTS_BY_FLAGS) {

@@ -1,6 +1,3 @@
-import com.atomikos.icatch.jta.UserTransactionManager;
-import com.atomikos.jdbc.AtomikosDataSourceBean;
-import com.mysql.cj.jdbc.MysqlXADataSource;
 import java.io.PrintStream;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
@@ -15,11 +12,9 @@ import java.util.concurrent.Future;
 import java.util.logging.Level;
 import java.util.logging.Logger;
 import javax.sql.DataSource;
-import javax.sql.XADataSource;
-import org.postgresql.xa.PGXADataSource;
 
 /**
- * The transfers of the xa benchmarks through Atomikos, with one pooled connection per thread and a higher max_actives.
+ * Transfers between two databases, through the transaction manager in the system property {@code manager}.
  *
  * <p>Each line of the input describes an interval. The response is a line with the number of transfers, their rate, and
  * their latencies in microseconds.
@@ -36,7 +31,7 @@ public final class Transfers {
 
   private static final int MAX_STATEMENTS = 10;
 
-  private final UserTransactionManager manager = new UserTransactionManager();
+  private final Manager manager;
   private final ExecutorService threads = Executors.newCachedThreadPool();
   private final DataSource from;
   private final DataSource to;
@@ -66,34 +61,17 @@ public final class Transfers {
     int poolSize = Integer.parseInt(arguments[2]);
     accounts = Integer.parseInt(arguments[3]);
 
-    System.setProperty("com.atomikos.icatch.registered", "true");
-    System.setProperty("com.atomikos.icatch.max_actives", String.valueOf(poolSize + 50));
-    System.setProperty("com.atomikos.icatch.log_base_dir", arguments[4]);
-    manager.init();
+    String name = System.getProperty("manager", "atomikos");
+    manager = switch (name) {
+      case "atomikos" -> new AtomikosManager(poolSize, arguments[4]);
+      case "bare" -> new BareManager();
+      case "seata" -> new SeataManager();
+      case "vow" -> new VowManager();
+      default -> throw new IllegalArgumentException("unknown manager " + name);
+    };
 
-    from = pool("from", arguments[0], poolSize);
-    to = pool("to", arguments[1], poolSize);
-  }
-
-  private static DataSource pool(String name, String url, int size) throws SQLException {
-    var pool = new AtomikosDataSourceBean();
-    pool.setUniqueResourceName(name);
-    pool.setXaDataSource(driver(url));
-    pool.setPoolSize(size);
-    pool.init();
-    return pool;
-  }
-
-  private static XADataSource driver(String url) {
-    if (url.startsWith("jdbc:mysql:")) {
-      var mysql = new MysqlXADataSource();
-      mysql.setUrl(url);
-      return mysql;
-    }
-
-    var postgres = new PGXADataSource();
-    postgres.setUrl(url);
-    return postgres;
+    from = manager.open("from", arguments[0], poolSize);
+    to = manager.open("to", arguments[1], poolSize);
   }
 
   private String run(Interval interval) throws Exception {
@@ -115,7 +93,7 @@ public final class Transfers {
     return total.transfers + " " + total.measured * 1000.0 / interval.lengthMs + total.latencies;
   }
 
-  // Chooses the accounts as environment.cc does.
+  // Chooses the accounts as bench/xa/environment.cc does.
   private Counts repeat(Interval interval, int thread, long start, long end) throws Exception {
     var counts = new Counts();
     var random = new Random(thread);
@@ -125,10 +103,9 @@ public final class Transfers {
       int ownAccount = thread * perThread + (int) (counts.transfers * 7919 % (perThread - MAX_STATEMENTS));
       int account = interval.hotAccounts > 0 ? random.nextInt(interval.hotAccounts) : ownAccount;
 
-      manager.begin();
-      update(from, account, -1, interval.statements);
-      update(to, account, 1, interval.statements);
-      manager.commit();
+      manager.commit(List.of(
+          new Manager.Branch(from, connection -> update(connection, account, -1, interval.statements)),
+          new Manager.Branch(to, connection -> update(connection, account, 1, interval.statements))));
       counts.transfers++;
 
       long now = System.nanoTime();
@@ -140,9 +117,8 @@ public final class Transfers {
   }
 
   // The amounts after the first add up to 0.
-  private static void update(DataSource database, int account, int amount, int statements) throws SQLException {
-    try (Connection connection = database.getConnection();
-        PreparedStatement move = connection.prepareStatement("update account set balance = balance + ? where id = ?")) {
+  private static void update(Connection connection, int account, int amount, int statements) throws SQLException {
+    try (PreparedStatement move = connection.prepareStatement("update account set balance = balance + ? where id = ?")) {
       for (int i = 0; i < statements; i++) {
         int further = i % 3 == 0 ? -2 : 1;
         move.setLong(1, i == 0 ? amount : further);

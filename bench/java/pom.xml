@@ -1,18 +1,29 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Builds Transfers.java into build/clients/atomikos, and writes the class path of its libraries there. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>vow</groupId>
-  <artifactId>atomikos-baseline</artifactId>
-  <version>1</version>
+  <parent>
+    <groupId>invalid.vow</groupId>
+    <artifactId>vow-parent</artifactId>
+    <version>0.1.0</version>
+    <relativePath>../../participant-sdk/java</relativePath>
+  </parent>
+  <artifactId>vow-bench</artifactId>
+  <description>Transfers through a bare loop, Vow, Atomikos and Seata</description>
 
   <properties>
-    <maven.compiler.source>17</maven.compiler.source>
-    <maven.compiler.target>17</maven.compiler.target>
-    <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <output>${project.basedir}/../../build/java</output>
   </properties>
 
   <dependencies>
+    <dependency>
+      <groupId>invalid.vow</groupId>
+      <artifactId>vow-core</artifactId>
+      <version>${project.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>com.zaxxer</groupId>
+      <artifactId>HikariCP</artifactId>
+    </dependency>
     <dependency>
       <groupId>com.atomikos</groupId>
       <artifactId>transactions-jta</artifactId>
@@ -29,27 +40,37 @@
       <version>1.3</version>
     </dependency>
     <dependency>
+      <groupId>org.apache.seata</groupId>
+      <artifactId>seata-all</artifactId>
+      <version>2.6.0</version>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-simple</artifactId>
+    </dependency>
+    <dependency>
       <groupId>org.postgresql</groupId>
       <artifactId>postgresql</artifactId>
-      <version>42.7.4</version>
     </dependency>
     <dependency>
       <groupId>com.mysql</groupId>
       <artifactId>mysql-connector-j</artifactId>
-      <version>9.1.0</version>
     </dependency>
   </dependencies>
 
   <build>
     <sourceDirectory>${project.basedir}</sourceDirectory>
-    <directory>${project.basedir}/../../../build/clients/atomikos</directory>
     <plugins>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.6.1</version>
-        <configuration>
-          <outputFile>${project.build.directory}/classpath</outputFile>
-        </configuration>
+        <executions>
+          <execution>
+            <phase>package</phase>
+            <goals>
+              <goal>copy-dependencies</goal>
+            </goals>
+          </execution>
+        </executions>
       </plugin>
     </plugins>
   </build>

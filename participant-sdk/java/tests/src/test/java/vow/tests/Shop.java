@@ -1,0 +1,149 @@
+package vow.tests;
+
+import com.zaxxer.hikari.HikariDataSource;
+import java.net.URI;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ConcurrentHashMap;
+import org.apache.ibatis.annotations.Insert;
+import org.apache.ibatis.annotations.Mapper;
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.cloud.openfeign.EnableFeignClients;
+import org.springframework.cloud.openfeign.FeignClient;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Primary;
+import org.springframework.data.jpa.repository.JpaRepository;
+import org.springframework.data.jpa.repository.config.EnableJpaRepositories;
+import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.EnableAsync;
+import org.springframework.stereotype.Component;
+import org.springframework.transaction.annotation.Isolation;
+import org.springframework.transaction.annotation.Propagation;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.event.TransactionalEventListener;
+import org.springframework.web.bind.annotation.PathVariable;
+import org.springframework.web.bind.annotation.PostMapping;
+import org.springframework.web.bind.annotation.RestController;
+import vow.Work;
+import vow.spring.VowTransactional;
+
+/** An application with two databases. It also plays the called service, whose handlers the tests supply. */
+@EnableAsync
+@EnableFeignClients
+@EnableJpaRepositories(considerNestedRepositories = true)
+@SpringBootApplication(proxyBeanMethods = false)
+public class Shop {
+  interface Items extends JpaRepository<Item, String> {}
+
+  @Mapper
+  interface ItemMapper {
+    @Insert("insert into item (name, quantity) values (#{name}, 0)")
+    void insert(String name);
+  }
+
+  @FeignClient(name = "shop", url = "http://127.0.0.1", fallback = Unavailable.class)
+  public interface Client {
+    @PostMapping
+    String post(URI uri);
+  }
+
+  @Component
+  static class Unavailable implements Client {
+    @Override
+    public String post(URI uri) {
+      return "fallback";
+    }
+  }
+
+  /** Methods with each annotation, whose bodies the tests supply. */
+  @Component
+  static class Methods {
+    @VowTransactional
+    public void distributed(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @VowTransactional(timeout = 1, attempts = 1)
+    public void brief(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @VowTransactional
+    public Object returning(Callable<Object> body) throws Exception {
+      return body.call();
+    }
+
+    public void selfInvoking(Work.Action<Exception> body) throws Exception {
+      distributed(body);
+    }
+
+    @Transactional
+    public void plain(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @Transactional(readOnly = true)
+    public void readOnly(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    public void independent(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @Transactional(propagation = Propagation.NESTED)
+    public void nested(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @Transactional(isolation = Isolation.SERIALIZABLE)
+    public void serializable(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @Async
+    public void later(Runnable body) {
+      body.run();
+    }
+
+    @TransactionalEventListener
+    public void afterCommit(Runnable event) {
+      event.run();
+    }
+  }
+
+  @RestController
+  static class Handlers {
+    private static final Map<String, Callable<Object>> BY_ID = new ConcurrentHashMap<>();
+
+    static String register(Callable<Object> handler) {
+      String id = UUID.randomUUID().toString();
+      BY_ID.put(id, handler);
+      return id;
+    }
+
+    @PostMapping({"/handlers/{id}", "/steps/{id}"})
+    Object handle(@PathVariable String id) throws Exception {
+      return BY_ID.get(id).call();
+    }
+  }
+
+  @Bean
+  @Primary
+  HikariDataSource dataSource() {
+    return pool(Servers.ORDERS);
+  }
+
+  @Bean
+  HikariDataSource stock() {
+    return pool(Servers.STOCK);
+  }
+
+  static HikariDataSource pool(URI database) {
+    var pool = new HikariDataSource();
+    pool.setJdbcUrl(Servers.jdbcUrl(database));
+    return pool;
+  }
+}

@@ -1,0 +1,326 @@
+package vow.tests;
+
+import static java.util.concurrent.TimeUnit.SECONDS;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import java.io.IOException;
+import java.sql.Connection;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.context.ApplicationEventPublisher;
+import org.springframework.core.task.SimpleAsyncTaskExecutor;
+import org.springframework.http.ResponseEntity;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.SingleConnectionDataSource;
+import vow.Work;
+
+/** Spring's own features and ordinary mistakes, in an initiator and in a called service. */
+class TransactionsTest extends ShopTest {
+  enum Role { INITIATOR, SERVICE }
+
+  @Autowired ApplicationEventPublisher events;
+
+  @ParameterizedTest
+  @EnumSource
+  void requiresNewIsIndependent(Role role) {
+    rollBack(as(role, () -> {
+      items.save(new Item("outer"));
+      methods.independent(() -> items.save(new Item("audit")));
+      vow.withoutTransaction(() -> jdbc.update("insert into item values ('outside', 0)"));
+      insert("later");
+    }));
+
+    assertThat(committed()).containsExactly("audit", "outside");
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void checkedExceptionRollsBack(Role role) {
+    assertFails(role == Role.INITIATOR ? "checked" : "VOW-5020", as(role, () -> methods.plain(() -> {
+      insert("own");
+      throw new IOException("checked");
+    })));
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void failingFlushPreventsTheCommit(Role role) {
+    assertFails(role == Role.INITIATOR ? "could not execute statement" : "VOW-5020", as(role, () -> {
+      insert("taken");
+      insertStock("stock");
+      entities.persist(new Item("taken"));
+    }));
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void swallowedErrorHasTheEffectThatTheDatabaseGivesIt(Role role) throws Exception {
+    Work.Action<Exception> work = as(role, () -> {
+      insert("own");
+      swallow(() -> insert("own"));
+    });
+
+    if (Servers.IS_POSTGRES) {
+      assertFails("duplicate key", work);
+    } else {
+      methods.distributed(work);
+      assertThat(committed()).containsExactly("own");
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void applicationCannotEndTheBranch(Role role) {
+    List<Consumer<Connection>> attempts = List.of(
+        connection -> swallow(connection::commit),
+        connection -> swallow(connection::rollback),
+        connection -> swallow(() -> connection.setAutoCommit(true)),
+        connection -> swallow(() -> connection.createStatement().getConnection().commit()),
+        connection -> swallow(() -> connection.createStatement().execute("/* done */ COMMIT")),
+        connection -> swallow(() -> connection.prepareStatement("select 1; commit")),
+        connection -> swallow(() -> connection.prepareStatement(
+            Servers.IS_POSTGRES ? "select pg_advisory_lock(1)" : "select get_lock('a', 1)")));
+
+    for (Consumer<Connection> attempt : attempts) {
+      assertFails("VOW-5004", as(role, () -> {
+        insert("own");
+        attempt.accept(dataSource.getConnection());
+      }));
+    }
+  }
+
+  @Test
+  void keywordsInLiteralsAreAllowed() throws Exception {
+    methods.distributed(() -> jdbc.update("insert into item values ('; commit get_lock(', 0) -- ; rollback"));
+    assertThat(committed()).hasSize(1);
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void callbacksRunOnlyAfterTheCommit(Role role) throws Exception {
+    List<List<String>> seen = new CopyOnWriteArrayList<>();
+    Runnable callback = () -> seen.add(jdbc.queryForList("select name from item", String.class));
+    Work.Action<Exception> work = as(role, () -> methods.plain(() -> {
+      insert("own");
+      events.publishEvent(callback);
+      vow.current().orElseThrow().afterCommit(callback);
+    }));
+
+    rollBack(work);
+    methods.distributed(() -> {
+      work.run();
+      assertThat(seen).isEmpty();
+    });
+
+    eventually(() -> assertThat(seen).containsExactly(List.of("own"), List.of("own")));
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void asyncWorkFailsInsteadOfCommittingAlone(Role role) {
+    assertFails("VOW-5065", as(role, () -> {
+      insert("own");
+      var done = new CompletableFuture<Void>();
+      methods.later(() -> {
+        swallow(() -> insert("statement"));
+        swallow(() -> items.save(new Item("repository")));
+        swallow(() -> call(() -> insert("call")));
+        done.complete(null);
+      });
+      done.get(20, SECONDS);
+    }));
+  }
+
+  @Test
+  void asyncWorkMayBeIndependent() {
+    rollBack(() -> methods.later(() -> vow.withoutTransaction(() -> items.save(new Item("audit")))));
+    eventually(() -> assertThat(committed()).containsExactly("audit"));
+  }
+
+  @Test
+  void connectionBelongsToOneTransactionAndThread() throws Exception {
+    try (Connection earlier = dataSource.getConnection()) {
+      assertFails("VOW-5068", () -> swallow(() -> insertThrough(earlier)));
+    }
+
+    List<Connection> kept = new ArrayList<>();
+    assertFails("VOW-5065", () -> {
+      kept.add(dataSource.getConnection());
+      swallow(() -> CompletableFuture.runAsync(() -> insertThrough(kept.get(0))).join());
+    });
+    assertThatThrownBy(kept.get(0)::createStatement).hasMessageContaining("VOW-5005");
+  }
+
+  @Test
+  void selfInvocationFails() {
+    List<Work.Action<Exception>> uses =
+        List.of(() -> insert("statement"), () -> items.save(new Item("repository")), () -> call(() -> insert("call")));
+
+    for (Work.Action<Exception> use : uses) {
+      assertThatThrownBy(() -> methods.selfInvoking(use)).hasMessageContainingAll("VOW-5004", "Methods.distributed");
+    }
+    assertThat(committed()).isEmpty();
+  }
+
+  @Test
+  void resultThatReportsAFailureDoesNotCommit() throws Exception {
+    Object response = methods.returning(() -> {
+      insert("declined");
+      return ResponseEntity.status(402).build();
+    });
+    assertThatThrownBy(() -> methods.returning(() -> {
+      insert("unfinished");
+      return new CompletableFuture<>();
+    })).hasMessageContaining("VOW-5004");
+
+    assertThat(response).isEqualTo(ResponseEntity.status(402).build());
+    assertThat(committed()).isEmpty();
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void isolationLevelOfAnInnerMethodAppliesOrFails(Role role) throws Exception {
+    assertFails("VOW-5068", as(role, () -> {
+      insert("first");
+      methods.serializable(() -> insert("second"));
+    }));
+
+    // A serializable read on MySQL locks the row.
+    ORDERS.update("insert into item values ('lamp', 0)");
+    methods.distributed(as(role, () -> methods.serializable(() -> {
+      jdbc.queryForList("select * from item");
+      if (Servers.IS_POSTGRES) {
+        assertThat(jdbc.queryForObject("show transaction_isolation", String.class)).isEqualTo("serializable");
+      } else {
+        swallow(() -> ORDERS.queryForList("select * from item for update nowait"));
+      }
+    })));
+  }
+
+  @Test
+  void savepointCannotRevertACallOrAnEntity() {
+    for (Work.Action<Exception> work : List.<Work.Action<Exception>>of(
+        () -> call(() -> insert("service")), () -> entities.persist(new Item("entity")))) {
+      assertFails("a savepoint cannot revert", () -> swallow(() -> methods.nested(() -> {
+        work.run();
+        throw new Declined();
+      })));
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void swallowedLockTimeoutIsRetried(Role role) throws Exception {
+    ORDERS.update("insert into item values ('lamp', 0)");
+    var attempts = new AtomicInteger();
+
+    try (Connection rival = ORDERS.getDataSource().getConnection()) {
+      rival.setAutoCommit(false);
+      rival.createStatement().executeUpdate("update item set quantity = 10");
+
+      methods.distributed(as(role, () -> {
+        insertStock("once");
+        if (attempts.incrementAndGet() == 1) {
+          swallow(() -> jdbc.update("update item set quantity = quantity + 1"));
+          rival.commit();
+        } else {
+          jdbc.update("update item set quantity = quantity + 1");
+        }
+      }));
+    }
+
+    assertThat(ORDERS.queryForObject("select quantity from item", Integer.class)).isEqualTo(11);
+    assertThat(committedStock()).containsExactly("once");
+  }
+
+  @Test
+  void deadlineReleasesTheLocksOfAStuckThread() {
+    assertThatThrownBy(() -> methods.brief(() -> {
+      insert("lamp");
+      ORDERS.update("insert into item values ('lamp', 1)"); // waits for the lock
+    })).hasMessageContaining("VOW-5006");
+
+    assertThat(ORDERS.queryForObject("select quantity from item", Integer.class)).isEqualTo(1);
+  }
+
+  @Test
+  void virtualThreadsCommitEvenIfInterrupted() {
+    assumeTrue(Runtime.version().feature() >= 21);
+    var executor = new SimpleAsyncTaskExecutor();
+    executor.setVirtualThreads(true);
+
+    IntStream.range(0, 8).mapToObj(number -> executor.submitCompletable(() -> {
+      methods.distributed(() -> {
+        call(() -> insert("service " + number));
+        Thread.currentThread().interrupt();
+      });
+      return Thread.interrupted();
+    })).toList().forEach(result -> assertThat(result.join()).isTrue());
+
+    assertThat(committed()).hasSize(8);
+  }
+
+  @Test
+  void poolKeepsItsConnectionsAndSettingsAndTheSdkBecomesIdle() throws Exception {
+    String settings = Servers.IS_POSTGRES
+        ? "select current_setting('lock_timeout') || current_setting('transaction_isolation')"
+        : "select concat(@@autocommit, @@innodb_lock_wait_timeout, @@lock_wait_timeout, @@transaction_isolation)";
+
+    int transactions = Integer.getInteger("transactions", 100);
+    for (int number = 0; number < transactions; number++) {
+      String name = "item " + number;
+      int kind = number % 4;
+      Work.Action<Exception> work = () -> methods.serializable(() -> {
+        insert(name);
+        insertStock(name);
+        switch (kind) {
+          case 1 -> insert(name);
+          case 2 -> throw new Declined();
+          case 3 -> dataSource.getConnection().commit();
+          default -> { }
+        }
+      });
+
+      if (kind == 0) {
+        methods.distributed(work);
+      } else {
+        swallow(() -> methods.distributed(work));
+      }
+    }
+    assertThat(committed()).hasSize(transactions / 4).isEqualTo(committedStock());
+
+    List<Connection> all = new ArrayList<>();
+    while (all.size() < dataSource.getMaximumPoolSize()) {
+      all.add(dataSource.getConnection());
+    }
+    for (Connection connection : all) {
+      assertThat(connection.getAutoCommit()).isTrue();
+      assertThat(templateOf(connection).queryForObject(settings, String.class)).isEqualTo(ORDERS.queryForObject(settings, String.class));
+      connection.close();
+    }
+    eventually(() -> assertThat(Thread.getAllStackTraces().keySet()).noneMatch(thread -> thread.getName().startsWith("vow-")));
+  }
+
+  private Work.Action<Exception> as(Role role, Work.Action<Exception> work) {
+    return role == Role.INITIATOR ? work : () -> call(work);
+  }
+
+  private static void insertThrough(Connection connection) {
+    templateOf(connection).update("insert into item values ('escaped', 0)");
+  }
+
+  private static JdbcTemplate templateOf(Connection connection) {
+    return new JdbcTemplate(new SingleConnectionDataSource(connection, true));
+  }
+}

@@ -1,0 +1,1 @@
+"""The Java SDK's own tests."""

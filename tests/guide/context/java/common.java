@@ -1,0 +1,50 @@
+import static org.junit.jupiter.api.Assertions.*;
+
+import java.io.IOException;
+import java.net.URI;
+import java.util.*;
+import javax.sql.DataSource;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.boot.test.context.SpringBootTest;
+import org.springframework.context.annotation.Bean;
+import org.springframework.data.repository.CrudRepository;
+import org.springframework.http.ResponseEntity;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.web.bind.annotation.*;
+import org.springframework.web.client.*;
+import vow.*;
+import vow.junit.VowCluster;
+import vow.spring.VowTransactional;
+import vow.spring.web.TrustedCallers;
+
+/** The names that the fragments may use without declaring them. */
+class Common {
+  record Order() {}
+
+  record Subscription() {}
+
+  interface Reply {
+    int status();
+
+    String header(String name);
+  }
+
+  Vow vow;
+  JdbcTemplate jdbc;
+  RestClient restClient;
+  CrudRepository<Order, Long> orders;
+  DataSource ordersPool;
+  Exchange exchange;
+
+  void placeOrder() {}
+
+  void charge(Subscription subscription) {}
+
+  void sendReceipt(Subscription subscription) {}
+
+  Reply send(Map<String, String> headers) throws IOException {
+    return null;
+  }
+}
