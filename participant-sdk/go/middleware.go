@@ -130,7 +130,7 @@ func (e *exchange) handle(ctx context.Context) (err error) {
 		r.Body = io.NopCloser(bytes.NewReader(e.body))
 	}
 
-	// A redirect is a success for an end user, but a calling service would not follow it.
+	// A redirect is a success for an end user, but fails a call.
 	held := &heldResponse{name: t.name, header: e.w.Header().Clone(), limit: e.options.MaxBody}
 	held.firstFailure = http.StatusMultipleChoices
 	if isInitiator {
@@ -342,6 +342,11 @@ func (h *heldResponse) send(w http.ResponseWriter, branches string) {
 	w.Header().Del(BranchesHeader)
 	if branches != "" {
 		w.Header().Set(BranchesHeader, branches)
+	}
+
+	// A client that follows a failed redirect would take the next response for the success of this request.
+	if h.status >= h.firstFailure && h.status < http.StatusBadRequest {
+		w.Header().Del("Location")
 	}
 
 	w.WriteHeader(h.status)

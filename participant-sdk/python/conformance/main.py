@@ -300,7 +300,8 @@ def main() -> None:
 
         body = json.dumps(response).encode()
         status = f"{request.get('status', 200)} Status"
-        start_response(status, [("Content-Type", "application/json"), ("Content-Length", str(len(body)))])
+        redirect = [("Location", "/serve")] if status.startswith("3") else []
+        start_response(status, [("Content-Type", "application/json"), ("Content-Length", str(len(body))), *redirect])
         return [body]
 
     def is_trusted(request: vow.Request) -> bool:

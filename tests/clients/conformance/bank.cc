@@ -253,6 +253,7 @@ class Bank {
         throw;
       }
       response.setStatusAndReason(static_cast<HTTPServerResponse::HTTPStatus>(status));
+      if (status / 100 == 3) response.set("Location", "/serve");
     };
 
     const std::string& path = request.getURI();

@@ -51,6 +51,7 @@ class Reply:
     status: int
     branches: str  # None without the header
     problem: dict  # empty for another body
+    location: str = None
 
     @property
     def error(self):
@@ -61,7 +62,8 @@ class Reply:
 def send(program, route, work, headers=()):
     response, body = request(program.port, "POST", route, json.dumps(work).encode(), JSON | dict(headers))
     is_problem = response.headers.get_content_type() == "application/problem+json"
-    return Reply(response.status, response.headers["vow-branches"], json.loads(body) if is_problem else {})
+    return Reply(response.status, response.headers["vow-branches"], json.loads(body) if is_problem else {},
+                 response.headers["Location"])
 
 
 class Caller:

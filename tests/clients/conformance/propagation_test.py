@@ -71,6 +71,14 @@ class Propagation(ConformanceTest):
         self.assertEqual(journal.visible(other), [])
 
     @on_postgres
+    def test_redirect_cannot_be_followed(self, bank, _, service):
+        journal, caller = Journal(bank), Caller(bank)
+        reply = caller.call(service, "/serve", {"xa": [journal.write("redirected")], "status": 303})
+
+        self.assertGreaterEqual(reply.status, 300)
+        self.assertEqual((reply.location, reply.branches, journal.final(service)), (None, None, []))
+
+    @on_postgres
     def test_duplicate_of_a_nested_call_fails_as_retryable(self, bank, _, service):
         journal, caller = Journal(bank), Caller(bank)
 
@@ -162,7 +170,7 @@ class Ambient(ConformanceTest):
         for status in (201, 303, 402, 500):
             own = {"xa": [journal.write(status)]}
             reply = send(service, "/serve/required", own | {"call": {"url": other.url, "work": own}, "status": status})
-            self.assertEqual((reply.status, reply.branches), (status, None), reply)
+            self.assertEqual((reply.status, reply.branches, bool(reply.location)), (status, None, status == 303), reply)
 
         self.assertEqual([journal.final(service), journal.visible(other)], [["201", "303"]] * 2)
 

@@ -7,11 +7,13 @@ import time
 from conformance.calls import fake_service
 from conformance.fixture import (SHORT_TIMEOUT_MS, ConformanceTest, databases_for, for_each_sdk, nightly,
                                  on_each_database, on_postgres, with_fault)
-from conformance.transfers import MESSAGES, SERIALIZATION_FAILURE, statements
+from conformance.transfers import MESSAGES, statements
 from servers import request
 
 DUPLICATE_KEY = "INSERT INTO account VALUES (0, 0, 0)"
-BEGIN_SETTINGS = re.compile(rb"set local lock_timeout = \d+; (set vow\.witness = '[\d/]+'; )?set local vow\.nonce = '\d+'")
+# JDBC sends each statement in a message of its own, so the replacement must fit into one statement.
+BEGIN_SETTING = re.compile(rb"set local vow\.nonce = '\d+'")
+RETRYABLE_FAILURE = b"DO'BEGIN RAISE disk_full;END'"
 
 
 @contextlib.contextmanager
@@ -36,11 +38,11 @@ def relay(service, copies):
 def fail_next_begin(program):
     """Makes PostgreSQL reject one begin with a retryable error. An SDK would just replace a closed idle connection."""
     def replace_settings(_channel, _connection, data, _is_request):
-        if not (settings := BEGIN_SETTINGS.search(data)):
+        if not (setting := BEGIN_SETTING.search(data)):
             return data
 
         program.network.filter = None
-        return data.replace(settings[0], SERIALIZATION_FAILURE.encode().ljust(len(settings[0])))
+        return data.replace(setting[0], RETRYABLE_FAILURE.ljust(len(setting[0])))
 
     program.network.filter = replace_settings
 

@@ -360,6 +360,9 @@ func (b *bank) serve(w http.ResponseWriter, r *http.Request) {
 	if err != nil && !in.Catch {
 		vow.WriteError(w, r, err)
 	} else if in.Status != 0 {
+		if in.Status/100 == 3 {
+			w.Header().Set("Location", "/serve")
+		}
 		w.WriteHeader(in.Status)
 	}
 }

@@ -103,7 +103,7 @@ class Features(StatelessTest):
         # The reference participant has no client certificates.
         initiator = bank.add(self.sdk, "postgres", with_token, is_proxied=False)
         service = bank.add(self.sdk, "postgres", with_certificate if self.sdk.is_ambient else with_token, is_proxied=False)
-        self.assert_outcome(bank.transfer("xa").run(), "committed")
+        self.assert_outcome(bank.transfer("xa", [initiator, service]).run(), "committed")
 
         other_ca = bank.sandbox.directory()
         output_of(VOW, "cert", "create-ca", "--dir", other_ca)

@@ -35,7 +35,8 @@ inherit(crashes_test, "Crashes",
 inherit(propagation_test, "Propagation",
         others=["expected_error_commits_the_other_work", "ignored_failure_prevents_the_commit_with_its_own_error",
                 "ignored_transient_failure_is_retried", "duplicate_of_a_nested_call_fails_as_retryable",
-                "unused_handler_fails", "handler_may_change_nothing_or_only_call_or_opt_out"])
+                "unused_handler_fails", "redirect_cannot_be_followed",
+                "handler_may_change_nothing_or_only_call_or_opt_out"])
 
 inherit(propagation_test, "Ambient", sdks=AMBIENT_SDKS,
         others=["untrusted_caller_is_rejected", "unlisted_host_gets_no_request", "nested_function_shares_the_outcome",

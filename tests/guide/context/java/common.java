@@ -21,7 +21,9 @@ import vow.spring.web.TrustedCallers;
 
 /** The names that the fragments may use without declaring them. */
 class Common {
-  record Order() {}
+  record Cart() {}
+
+  record Order(Cart cart) {}
 
   record Subscription() {}
 

@@ -76,6 +76,9 @@ inline void respond(Poco::Net::HTTPServerRequest& request, Poco::Net::HTTPServer
   skip_body(request, response);
   response.erase(std::string(branches_header));
   for (const auto& [name, value] : added) response.set(name, value);
+
+  // A client that follows a redirect would take the next response for the success of this request.
+  if (response.getStatus() / 100 == 3) response.erase("Location");
   response.sendBuffer(body.data(), body.size());
 }
 

@@ -238,7 +238,11 @@ class Exchange:
             raise error
 
     def _with_branches(self, response: Response) -> Response:
-        kept = [header for header in response.headers if header[0].lower() != "vow-branches"]
+        # A client that follows a failed redirect would take the next response for the success of this request.
+        is_failed_redirect = self._is_called and 300 <= response.status < 400
+        removed = ("vow-branches", "location") if is_failed_redirect else ("vow-branches",)
+
+        kept = [header for header in response.headers if header[0].lower() not in removed]
         added = self._attempts[-1].response_headers.items() if self._is_called else ()
         response.headers = [*kept, *added]
         return response

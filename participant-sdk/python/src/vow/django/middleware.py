@@ -152,8 +152,11 @@ def _to_django(response: Response) -> Any:
     if response.native is None:
         return HttpResponse(b"".join(response.chunks), status=response.status, headers=dict(response.headers))
 
-    # The exchange changes only this header.
+    # The exchange changes only these headers.
+    headers = {name.lower(): value for name, value in response.headers}
+    if "location" not in headers:
+        del response.native["Location"]
     del response.native["vow-branches"]
-    if branches := dict(response.headers).get("vow-branches"):
+    if branches := headers.get("vow-branches"):
         response.native["vow-branches"] = branches
     return response.native

@@ -29,6 +29,7 @@ final class Branches {
 
   /** Transient errors on PostgreSQL, which the application can still revert by returning to a savepoint. */
   private final Map<Branch, VowException> unresolvedErrors = new ConcurrentHashMap<>();
+  private VowException latestError;
 
   Branches(Transaction transaction) {
     this.transaction = transaction;
@@ -71,11 +72,19 @@ final class Branches {
     }
 
     unresolvedErrors.putIfAbsent(branch, error);
+    latestError = error;
     return error;
   }
 
   void onSuccess(Branch branch) {
     unresolvedErrors.remove(branch);
+  }
+
+  /** Records a transient error that a savepoint has reverted, if its exception has still ended the work. */
+  void onException(Throwable thrown) {
+    if (latestError != null && VowException.isCausedBy(thrown, latestError.getCause())) {
+      transaction.fail(latestError);
+    }
   }
 
   VowException unresolvedError() {

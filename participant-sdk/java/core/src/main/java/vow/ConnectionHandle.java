@@ -126,8 +126,8 @@ final class ConnectionHandle implements InvocationHandler {
 
   private Object execute(Object receiver, Method method, Object[] arguments) throws Throwable {
     try {
-      if (!owner.isLocal() && receiver != target) {
-        branch.limitLockWaits();
+      if (receiver instanceof Statement statement) {
+        admit(statement);
       }
 
       Object result = forward(null, receiver, method, arguments);
@@ -136,13 +136,28 @@ final class ConnectionHandle implements InvocationHandler {
     } catch (SQLException error) {
       owner.branches.onError(branch, error);
       throw error;
+    } finally {
+      branch.setRunning(null);
+    }
+  }
+
+  private void admit(Statement statement) throws SQLException {
+    branch.setRunning(statement);
+    owner.guarded(() -> {
+      owner.requireTime(database.name(), "run a statement");
+      return null;
+    });
+
+    if (!owner.isLocal()) {
+      branch.limitLockWaits();
     }
   }
 
   private void rejectIf(boolean endsBranch, String call) {
     if (endsBranch) {
-      throw owner.fail(Errors.BAD_OPTIONS.with("cannot call " + call + " on a connection to " + database.name() + " in a transaction",
+      owner.fail(Errors.BAD_OPTIONS.with("cannot call " + call + " on " + database.name() + " in a transaction",
           "let the transaction manager end the work; run independent work with Vow.withoutTransaction()"));
+      throw owner.failure(); // A library that rolls back after an earlier error must not hide it.
     }
   }
 

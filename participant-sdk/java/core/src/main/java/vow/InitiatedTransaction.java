@@ -165,7 +165,9 @@ final class InitiatedTransaction extends Transaction {
   /** There are several branches only if they are read-only. */
   private void commitLocally() {
     for (Branch branch : branches.list) {
-      requireTime(branch.database().name(), "commit");
+      if (!isLocal()) {
+        requireTime(branch.database().name(), "commit");
+      }
       branch.commit();
     }
   }

@@ -108,6 +108,7 @@ final class JoinedTransaction extends Transaction {
     } catch (UnsuccessfulStatus unsuccessful) {
       respondAfterFailure(unsuccessful.status);
     } catch (Exception error) {
+      branches.onException(error);
       if (failure() == null) {
         throw error;
       }
@@ -127,6 +128,11 @@ final class JoinedTransaction extends Transaction {
       calls.addRelayed(Names.parseBranches(relayed).orElseThrow(() -> fail(Errors.BAD_RESPONSE.with(name()))));
     }
 
+    // A client that follows a redirect would take the next response for the success of this request.
+    if (status / 100 == 3 && status != 304) {
+      throw fail(Errors.BAD_OPTIONS.with("'" + name() + "' has responded with a redirect, which rolls back its work",
+          "respond with 2xx in a transaction, or call the final address"));
+    }
     if (status / 100 != 2) {
       throw new UnsuccessfulStatus(status);
     }

@@ -1,5 +1,7 @@
 package vow;
 
+import static java.lang.System.Logger.Level.WARNING;
+
 import java.util.Map;
 import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
@@ -33,6 +35,11 @@ final class Retries {
       } catch (Exception error) {
         firstXid = firstXid == null ? attempt.xid : firstXid;
         boolean willRetry = number < options.attempts() && permitsRetry(error);
+        if (willRetry && attempt.obstacleToRetry != null) {
+          Vow.LOG.log(WARNING, "'" + options.name() + "' is not retried, because " + attempt.obstacleToRetry);
+          willRetry = false;
+        }
+
         if (attempt.isRegistered() && attempt.isRolledBack()) {
           attempt.awaitRollback(error, willRetry);
         }
@@ -57,12 +64,13 @@ final class Retries {
       return vow.framework.within(attempt, () -> requireFinished(work.call()));
     } catch (Exception error) {
       // Libraries and applications wrap a transient error in exceptions that do not say that a retry may help.
+      attempt.branches.onException(error);
       VowException failure = attempt.failure();
       if (error instanceof VowException || failure == null || !failure.isRetryable()) {
         throw error;
       }
 
-      if (!isCausedBy(error, failure)) {
+      if (!VowException.isCausedBy(error, failure)) {
         failure.addSuppressed(error);
       }
       throw failure;
@@ -94,10 +102,6 @@ final class Retries {
       Thread.currentThread().interrupt();
       return false;
     }
-  }
-
-  private static boolean isCausedBy(Throwable error, Throwable cause) {
-    return error != null && (error == cause || isCausedBy(error.getCause(), cause));
   }
 
   private <T, E extends Exception> T span(String span, Work<T, E> work) throws E {

@@ -27,10 +27,10 @@ public final class Savepoint {
   /** Reverts the statements and callbacks since the savepoint. Work that it cannot revert prevents the commit. */
   public void rollBack() {
     if (transaction.calls.count() > callCount || countSagas() > sagaCount) {
-      transaction.fail(Errors.ROLLBACK_ONLY.with(transaction.name(), "a savepoint cannot revert a call or a saga"));
+      preventCommit("a savepoint cannot revert a call or a saga");
     }
     if (!transaction.synchronizations.isEmpty()) {
-      transaction.fail(Errors.ROLLBACK_ONLY.with(transaction.name(), "a savepoint cannot revert the entities of JPA"));
+      preventCommit("a savepoint cannot revert the entities of JPA");
     }
 
     byBranch.forEach((branch, savepoint) -> run(branch, () -> branch.connection().rollback(savepoint)));
@@ -49,6 +49,12 @@ public final class Savepoint {
 
   void include(Branch branch) {
     run(branch, () -> byBranch.put(branch, branch.connection().setSavepoint()));
+  }
+
+  /** If a transient error has caused the return, another attempt may not need it. */
+  private void preventCommit(String reason) {
+    VowException transientError = transaction.branches.unresolvedError();
+    transaction.fail(transientError != null ? transientError : Errors.ROLLBACK_ONLY.with(transaction.name(), reason));
   }
 
   private int countSagas() {

@@ -6,6 +6,7 @@ import jakarta.transaction.Status;
 import jakarta.transaction.Synchronization;
 import java.net.URI;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -34,6 +35,8 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
    */
   private enum State { ACTIVE, ENDING, FINISHED }
 
+  private static final Duration TIME_TO_CANCEL = Duration.ofSeconds(1);
+
   final Vow vow;
   final TransactionOptions options;
   final String path;
@@ -46,6 +49,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   volatile Deadline deadline; // null for a local transaction without a timeout
   volatile boolean isRollbackOnly;
   Map<String, String> labels = Map.of();
+  String obstacleToRetry; // null if there is none
 
   private volatile State state = State.ACTIVE;
   private final AtomicReference<VowException> failure = new AtomicReference<>();
@@ -89,6 +93,11 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     Map<String, String> all = new LinkedHashMap<>(labels);
     all.put(name, String.valueOf(value));
     labels = guarded(() -> Labels.validate(all));
+  }
+
+  /** Makes this attempt the last one, because the work has changed objects that a rollback does not restore. */
+  public void preventRetry(String reason) {
+    obstacleToRetry = reason;
   }
 
   /** Prevents the commit. */
@@ -204,7 +213,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
       Outcome outcome = Outcome.UNKNOWN;
       if (error instanceof VowException own) {
         failure.set(fail(own)); // The result of the commit replaces the report of a timer that has fired meanwhile.
-        outcome = isJoined() ? Outcome.ROLLED_BACK : own.outcome();
+        outcome = this instanceof JoinedTransaction ? Outcome.ROLLED_BACK : own.outcome();
       }
       end(outcome);
       throw error;
@@ -272,24 +281,28 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     }
   }
 
-  /** Closes the sockets of the unprepared branches at the deadline, so that a stuck thread holds no locks. */
   final synchronized void startTimer() {
-    if (timer != null || deadline == null) {
-      return;
+    if (timer == null && deadline != null) {
+      timer = vow.atDeadline(deadline, this::expire);
     }
-
-    timer = vow.atDeadline(deadline, () -> {
-      for (Branch branch : branches.list) {
-        if (state == State.ACTIVE) {
-          fail(Errors.DEADLINE_PASSED.with(branch.database().name(), "continue"));
-        }
-        branch.abort();
-      }
-    });
   }
 
   final <T> T span(String span, String key, String value, String success, Work<T, RuntimeException> work) {
     return vow.tracing.span(span, Map.of(key, value), () -> xid, success, work);
+  }
+
+  /** Ends the unprepared branches, so that a stuck thread holds no locks. A local transaction only loses its statement. */
+  private void expire() {
+    for (Branch branch : branches.list) {
+      if (!isLocal && state == State.ACTIVE) {
+        fail(Errors.DEADLINE_PASSED.with(branch.database().name(), "continue"));
+      }
+
+      boolean isCancelling = branch.cancel();
+      if (!isLocal) {
+        vow.atDeadline(Deadline.after(isCancelling ? TIME_TO_CANCEL : Duration.ZERO), branch::abort);
+      }
+    }
   }
 
   private void flush() {

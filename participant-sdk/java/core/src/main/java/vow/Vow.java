@@ -134,6 +134,10 @@ public final class Vow implements AutoCloseable {
     }
 
     try {
+      if (outer.options.isReadOnly() && !options.isReadOnly()) { // An ORM would drop the changes without an error.
+        throw outer.fail(Errors.BAD_OPTIONS.with("cannot run '" + options.name() + "' in a read-only transaction",
+            "remove readOnly from the outer method"));
+      }
       outer.requireIsolation(options.isolation());
       return work.call();
     } catch (Throwable error) {

@@ -56,6 +56,10 @@ public class VowException extends RuntimeException {
     return code + ": " + detail() + (xid == null ? "" : " [" + xid + "]") + (remedy.isEmpty() ? "" : "; " + remedy);
   }
 
+  static boolean isCausedBy(Throwable error, Throwable cause) {
+    return error != null && (error == cause || isCausedBy(error.getCause(), cause));
+  }
+
   String detail() {
     return super.getMessage();
   }

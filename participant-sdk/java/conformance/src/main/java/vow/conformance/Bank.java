@@ -70,7 +70,8 @@ public class Bank {
   @PostMapping({"/serve", "/serve/unused"})
   ResponseEntity<Void> serve(@RequestBody JsonNode work) {
     Worker.ignoringErrorsIf(work.path("catch").asBoolean(), () -> worker.run(work));
-    return ResponseEntity.status(work.path("status").asInt(200)).build();
+    int status = work.path("status").asInt(200);
+    return ResponseEntity.status(status).location(status / 100 == 3 ? URI.create("/serve") : null).build();
   }
 
   @PostMapping("/step")

@@ -9,10 +9,11 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import vow.VowException;
+import vow.internal.Timers;
 
 /**
  * A transaction's work in one database. It keeps one connection of the pool from its begin until it is prepared,
- * committed or rolled back. Only {@link #abort} may run on another thread.
+ * committed or rolled back. Only {@link #cancel} and {@link #abort} may run on another thread.
  */
 public abstract sealed class Branch permits JdbcBranch, XaBranch {
   static final int LOCK_TIMEOUT_SECONDS = 2;
@@ -24,6 +25,7 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   /** Keeps {@link #abort} from closing a connection that has returned to the pool. */
   private final ReentrantLock releaseLock = new ReentrantLock();
   private boolean isReleased;
+  private volatile Statement running; // the application's
 
   interface Action {
     void run() throws SQLException;
@@ -83,6 +85,23 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
 
   /** Limits the waits for locks of a branch that began as a local transaction. */
   public void limitLockWaits() throws SQLException {}
+
+  /** Notes the application's statement that is executing, or null. */
+  public final void setRunning(Statement statement) {
+    running = statement;
+  }
+
+  /**
+   * Cancels the application's running statement, and returns whether there is one. A closed socket would not end it, so
+   * it would keep its locks. The cancellation needs a new connection, which may block, and so has a thread of its own.
+   */
+  public final boolean cancel() {
+    Statement statement = running;
+    if (statement != null) {
+      Timers.newThread("vow-cancel", () -> ignoringErrors(statement::cancel)).start();
+    }
+    return statement != null;
+  }
 
   /** Closes the socket, which rolls back unprepared work, and ends a statement that waits for the server. */
   public final void abort() {

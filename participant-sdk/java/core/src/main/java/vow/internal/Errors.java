@@ -154,7 +154,7 @@ public final class Errors {
         "{}");
   public static final ErrorTemplate RESOURCE_NOT_REGISTERED = new ErrorTemplate("VOW-5175", "misuse", ROLLED_BACK, false,
         "cannot prepare {}: no agent has registered the resource {} in this database for cluster {}",
-        "check the resource's name, and that `vow agent` serves it with the same database and cluster");
+        "check the resource's name, and that `vow agent` serves it with the same database and cluster; the agent's log says why it rejects a database");
   public static final ErrorTemplate POSTGRES_PREPARE_FAILED = new ErrorTemplate("VOW-5216", "error", ROLLED_BACK, false,
         "preparing {} failed, and its work is rolled back: {}",
         "see the server's message; a statement of this branch or a deferred constraint failed");

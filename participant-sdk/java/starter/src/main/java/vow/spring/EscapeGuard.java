@@ -1,5 +1,9 @@
 package vow.spring;
 
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_MANDATORY;
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRED;
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_SUPPORTS;
+
 import java.lang.invoke.MethodType;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
@@ -8,6 +12,8 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.core.annotation.AnnotationUtils;
+import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
+import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.util.ReflectionUtils;
 import vow.Transaction;
 import vow.Work;
@@ -20,6 +26,7 @@ import vow.internal.Errors;
 public final class EscapeGuard implements BeanPostProcessor {
   private static final StackWalker STACK = StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE);
   private static final int UNREACHABLE_BY_PROXY = Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL;
+  private static final Set<Integer> JOINING = Set.of(PROPAGATION_REQUIRED, PROPAGATION_SUPPORTS, PROPAGATION_MANDATORY);
 
   private record Signature(String name, MethodType type) {}
 
@@ -86,6 +93,13 @@ public final class EscapeGuard implements BeanPostProcessor {
   private void register(Method method) {
     if ((method.getModifiers() & UNREACHABLE_BY_PROXY) != 0) {
       throw Errors.BAD_OPTIONS.with("@VowTransactional has no effect on " + method, "make the method public, and neither static nor final");
+    }
+
+    // That advice runs inside Vow's, so it would leave the transaction.
+    TransactionAttribute inner = new AnnotationTransactionAttributeSource(false).getTransactionAttribute(method, null);
+    if (inner != null && !JOINING.contains(inner.getPropagationBehavior())) {
+      throw Errors.BAD_OPTIONS.with("the propagation of @Transactional bypasses @VowTransactional on " + method,
+          "remove it; for an independent transaction, call the method in Vow.withoutTransaction()");
     }
 
     var signature = new Signature(method.getName(), MethodType.methodType(method.getReturnType(), method.getParameterTypes()));

@@ -11,6 +11,7 @@ import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.SpringBootVersion;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.context.properties.bind.BindHandler;
@@ -88,8 +89,11 @@ public class VowAutoConfiguration {
   }
 
   @Bean
-  static BeanFactoryPostProcessor vowBeanNames() {
+  static BeanFactoryPostProcessor vowRequirements() {
     return beans -> {
+      if (String.valueOf(SpringBootVersion.getVersion()).matches("(2|3\\.[01])\\..*")) {
+        throw Errors.BAD_OPTIONS.with("Vow needs Spring Boot 3.2 or later", "upgrade Spring Boot");
+      }
       if (beans.containsBean("globalTransactionScanner")) {
         throw Errors.BAD_OPTIONS.with("Seata's starter and Vow's would both wrap the data sources", "remove one of them from this service");
       }

@@ -31,6 +31,7 @@ import vow.TransactionOptions;
 import vow.Vow;
 import vow.VowException;
 import vow.Work;
+import vow.internal.Errors;
 
 /**
  * The application's transaction manager. {@code @Transactional} begins a local transaction, or joins the thread's one.
@@ -79,10 +80,12 @@ public final class VowTransactionManager extends JtaTransactionManager implement
       try {
         result = work.call();
       } catch (Throwable error) {
+        rollBackStray(transaction);
         rollback(status);
         throw error;
       }
 
+      rollBackStray(transaction);
       commit(status);
       return result;
     });
@@ -184,6 +187,30 @@ public final class VowTransactionManager extends JtaTransactionManager implement
   @Override
   protected JtaTransactionObject doGetJtaTransaction(UserTransaction userTransaction) {
     return new TransactionWithSavepoints(userTransaction);
+  }
+
+  /** The work may have begun a transaction of its own, without ending it. */
+  private void rollBackStray(Transaction expected) {
+    Transaction stray = vow.current().orElse(null);
+    if (stray == expected) {
+      return;
+    }
+    if (stray != null) {
+      vow.jta().rollback();
+    }
+
+    var error = Errors.BAD_OPTIONS.with("an inner transaction has not ended", "commit or roll it back in a finally block");
+    if (expected == null) {
+      logger.error("rolled back a transaction", error);
+      return;
+    }
+
+    expected.fail(error);
+    try {
+      vow.jta().begin(expected);
+    } catch (NotSupportedException impossible) {
+      throw new AssertionError(impossible);
+    }
   }
 
   private void notifyBeginListeners(TransactionStatus status, Transaction transaction) {

@@ -3,9 +3,11 @@ package vow.spring;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.springframework.aop.ProxyMethodInvocation;
@@ -14,28 +16,57 @@ import org.springframework.aop.support.StaticMethodMatcherPointcutAdvisor;
 import org.springframework.core.MethodClassKey;
 import org.springframework.core.Ordered;
 import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.core.annotation.MergedAnnotations;
+import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
+import org.springframework.http.ProblemDetail;
 import org.springframework.http.ResponseEntity;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
+import org.springframework.web.ErrorResponse;
+import org.springframework.web.context.request.RequestContextHolder;
+import org.springframework.web.context.request.ServletRequestAttributes;
 import vow.TransactionOptions;
 import vow.Vow;
 
-/** Applies {@link VowTransactional}. It precedes the advice of {@code @Transactional}, which therefore joins. */
+/**
+ * Applies {@link VowTransactional}. It precedes the advice of {@code @Transactional}, which therefore joins. It follows
+ * that of a library for retries, so that each of that library's attempts has its own transaction.
+ */
 final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
-  private static final boolean HAS_WEB = ClassUtils.isPresent(
-      "org.springframework.http.ResponseEntity", VowTransactionalAdvisor.class.getClassLoader());
+  private static final boolean HAS_WEB = Stream.of("org.springframework.http.ResponseEntity", "jakarta.servlet.Servlet")
+      .allMatch(name -> ClassUtils.isPresent(name, VowTransactionalAdvisor.class.getClassLoader()));
+
+  private static final ClassValue<Boolean> IS_ENTITY = new ClassValue<>() {
+    @Override
+    protected Boolean computeValue(Class<?> type) {
+      return MergedAnnotations.from(type, SearchStrategy.SUPERCLASS).isPresent("jakarta.persistence.Entity");
+    }
+  };
 
   private final Supplier<Vow> vow;
   private final EscapeGuard guard;
   private final Map<MethodClassKey, TransactionOptions> optionsByMethod = new ConcurrentHashMap<>();
 
   /** Carries a response with an error status through the rollback. */
-  private static final class ErrorResponse extends RuntimeException {
+  private static final class FailedResult extends RuntimeException {
     final Object response;
 
-    ErrorResponse(Object response) {
+    FailedResult(Object response) {
       super(null, null, false, false);
       this.response = response;
+    }
+  }
+
+  /** A class of its own, so that the web libraries may be absent. */
+  private static final class Responses {
+    static boolean isError(Object result) {
+      return result instanceof ResponseEntity<?> response && response.getStatusCode().isError()
+          || result instanceof ProblemDetail || result instanceof ErrorResponse;
+    }
+
+    static boolean hasErrorStatus() {
+      return RequestContextHolder.getRequestAttributes() instanceof ServletRequestAttributes request
+          && request.getResponse() != null && request.getResponse().getStatus() >= 400;
     }
   }
 
@@ -43,7 +74,7 @@ final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
     this.vow = vow;
     this.guard = guard;
     setAdvice((MethodInterceptor) this::invoke);
-    setOrder(Ordered.LOWEST_PRECEDENCE - 10);
+    setOrder(Ordered.LOWEST_PRECEDENCE - 1); // Spring Retry has the same order, but is registered earlier.
   }
 
   /** Returns the annotation of a method or of its class, or null. */
@@ -65,14 +96,24 @@ final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
     var key = new MethodClassKey(invocation.getMethod(), AopUtils.getTargetClass(invocation.getThis()));
     TransactionOptions options = optionsByMethod.computeIfAbsent(key, unused -> readOptions(invocation));
 
+    // An entity keeps the changes and the ID of a failed attempt.
+    boolean isOutermost = vow.get().current().isEmpty();
+    boolean takesEntity = isOutermost && Stream.of(invocation.getArguments()).anyMatch(VowTransactionalAdvisor::hasEntity);
+
     try {
-      return guard.deliberately(() -> vow.get().call(options, () -> proceed(invocation)));
-    } catch (ErrorResponse error) {
+      return guard.deliberately(() -> vow.get().call(options, () -> {
+        if (takesEntity) {
+          vow.get().current().orElseThrow().preventRetry("an argument is an entity; pass its ID or its values instead");
+        }
+        return proceed(invocation);
+      }));
+    } catch (FailedResult error) {
       return error.response;
     }
   }
 
   private static Object proceed(MethodInvocation invocation) throws Exception {
+    boolean hadErrorStatus = HAS_WEB && Responses.hasErrorStatus();
     Object result = null;
     try {
       // Without a copy, a second attempt would skip the remaining advice.
@@ -81,10 +122,17 @@ final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
       ReflectionUtils.rethrowException(error);
     }
 
-    if (HAS_WEB && result instanceof ResponseEntity<?> response && response.getStatusCode().isError()) {
-      throw new ErrorResponse(response);
+    if (HAS_WEB && (Responses.isError(result) || !hadErrorStatus && Responses.hasErrorStatus())) {
+      throw new FailedResult(result);
     }
     return result;
+  }
+
+  private static boolean hasEntity(Object value) {
+    if (value instanceof Collection<?> values) {
+      return values.stream().limit(1).anyMatch(VowTransactionalAdvisor::hasEntity);
+    }
+    return value != null && IS_ENTITY.get(value.getClass());
   }
 
   private static TransactionOptions readOptions(MethodInvocation invocation) {

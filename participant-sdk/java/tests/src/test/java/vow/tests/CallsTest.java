@@ -80,6 +80,12 @@ class CallsTest extends ShopTest {
   }
 
   @Test
+  void redirectIsNotFollowed() {
+    URI next = uri(() -> insertStock("next"));
+    assertFails("a redirect", () -> post(handler(() -> ResponseEntity.status(307).location(next).build())));
+  }
+
+  @Test
   void forgedContextIsRejected() {
     var forged = http.build().post().uri(uri(() -> insert("forged"))).header("TX_XID", "a").header("X-Service-Token", "guess");
     assertThatThrownBy(() -> forged.retrieve().toBodilessEntity()).isInstanceOf(HttpClientErrorException.Forbidden.class);

@@ -15,6 +15,8 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.annotation.Propagation;
+import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.support.TransactionTemplate;
 import vow.Vow;
 import vow.spring.VowAutoConfiguration;
@@ -32,6 +34,12 @@ class ConfigurationTest {
   static class Unreachable {
     @VowTransactional
     private void placeOrder() {}
+  }
+
+  @Transactional(propagation = Propagation.REQUIRES_NEW)
+  static class Bypassing {
+    @VowTransactional
+    public void placeOrder() {}
   }
 
   static class OwnManager {
@@ -55,6 +63,7 @@ class ConfigurationTest {
     assertFailsToStart(application.withPropertyValues("vow.call-header=X-Token: ${MISSING}"), "set the variables");
     assertFailsToStart(application.withPropertyValues("vow.ca-file=/missing"), "cannot load the files for TLS");
     assertFailsToStart(application.withBean(Unreachable.class), "has no effect on private");
+    assertFailsToStart(application.withBean(Bypassing.class), "bypasses @VowTransactional");
     assertFailsToStart(application.withUserConfiguration(OwnManager.class), "competes with Vow's");
   }
 

@@ -15,6 +15,9 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
 import org.springframework.data.jpa.repository.JpaRepository;
 import org.springframework.data.jpa.repository.config.EnableJpaRepositories;
+import org.springframework.retry.annotation.Backoff;
+import org.springframework.retry.annotation.EnableRetry;
+import org.springframework.retry.annotation.Retryable;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
 import org.springframework.stereotype.Component;
@@ -30,6 +33,7 @@ import vow.spring.VowTransactional;
 
 /** An application with two databases. It also plays the called service, whose handlers the tests supply. */
 @EnableAsync
+@EnableRetry
 @EnableFeignClients
 @EnableJpaRepositories(considerNestedRepositories = true)
 @SpringBootApplication(proxyBeanMethods = false)
@@ -72,6 +76,22 @@ public class Shop {
     @VowTransactional
     public Object returning(Callable<Object> body) throws Exception {
       return body.call();
+    }
+
+    @VowTransactional
+    public void taking(Item entity, Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @VowTransactional
+    @Retryable(backoff = @Backoff(1))
+    public void retried(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @Transactional(timeout = 1)
+    public void plainAndBrief(Work.Action<Exception> body) throws Exception {
+      body.run();
     }
 
     public void selfInvoking(Work.Action<Exception> body) throws Exception {

@@ -3,10 +3,13 @@ package vow.tests;
 import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
+import static org.junit.jupiter.api.Assertions.assertTimeout;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import java.io.IOException;
 import java.sql.Connection;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -20,9 +23,16 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.core.task.SimpleAsyncTaskExecutor;
+import org.springframework.dao.DataAccessException;
+import org.springframework.http.ProblemDetail;
 import org.springframework.http.ResponseEntity;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.SingleConnectionDataSource;
+import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.support.DefaultTransactionDefinition;
+import org.springframework.web.context.request.RequestContextHolder;
+import org.springframework.web.context.request.ServletRequestAttributes;
 import vow.Work;
 
 /** Spring's own features and ordinary mistakes, in an initiator and in a called service. */
@@ -30,6 +40,7 @@ class TransactionsTest extends ShopTest {
   enum Role { INITIATOR, SERVICE }
 
   @Autowired ApplicationEventPublisher events;
+  @Autowired PlatformTransactionManager manager;
 
   @ParameterizedTest
   @EnumSource
@@ -133,9 +144,9 @@ class TransactionsTest extends ShopTest {
       insert("own");
       var done = new CompletableFuture<Void>();
       methods.later(() -> {
-        swallow(() -> insert("statement"));
-        swallow(() -> items.save(new Item("repository")));
-        swallow(() -> call(() -> insert("call")));
+        catchThrowable(() -> insert("statement"));
+        catchThrowable(() -> items.save(new Item("repository")));
+        catchThrowable(() -> call(() -> insert("call")));
         done.complete(null);
       });
       done.get(20, SECONDS);
@@ -179,6 +190,14 @@ class TransactionsTest extends ShopTest {
       insert("declined");
       return ResponseEntity.status(402).build();
     });
+    methods.returning(() -> {
+      insert("problem");
+      return ProblemDetail.forStatus(402);
+    });
+    swallow(() -> call(() -> methods.distributed(() -> {
+      insert("status");
+      ((ServletRequestAttributes) RequestContextHolder.currentRequestAttributes()).getResponse().setStatus(402);
+    })));
     assertThatThrownBy(() -> methods.returning(() -> {
       insert("unfinished");
       return new CompletableFuture<>();
@@ -244,6 +263,21 @@ class TransactionsTest extends ShopTest {
     assertThat(committedStock()).containsExactly("once");
   }
 
+  @ParameterizedTest
+  @EnumSource
+  void transientErrorInANestedTransactionIsRetried(Role role) throws Exception {
+    assumeTrue(Servers.IS_POSTGRES);
+    var attempts = new AtomicInteger();
+
+    methods.distributed(as(role, () -> methods.nested(() -> {
+      insert("once");
+      if (attempts.incrementAndGet() == 1) {
+        jdbc.execute("DO $$ BEGIN RAISE serialization_failure; END $$");
+      }
+    })));
+    assertThat(committed()).containsExactly("once");
+  }
+
   @Test
   void deadlineReleasesTheLocksOfAStuckThread() {
     assertThatThrownBy(() -> methods.brief(() -> {
@@ -252,6 +286,71 @@ class TransactionsTest extends ShopTest {
     })).hasMessageContaining("VOW-5006");
 
     assertThat(ORDERS.queryForObject("select quantity from item", Integer.class)).isEqualTo(1);
+  }
+
+  @Test
+  void deadlineCancelsARunningStatement() {
+    Work.Action<Exception> slow = () -> {
+      insert("lamp");
+      jdbc.queryForList(Servers.IS_POSTGRES ? "select pg_sleep(60)" : "select 1 from item where sleep(60)");
+    };
+
+    assertTimeout(Duration.ofSeconds(30), () -> {
+      assertThatThrownBy(() -> methods.brief(slow)).hasMessageContaining("VOW-5006");
+      assertThatThrownBy(() -> methods.plainAndBrief(slow)).isInstanceOf(DataAccessException.class);
+      ORDERS.update("insert into item values ('lamp', 1)");
+    });
+  }
+
+  @Test
+  void eachAttemptOfSpringRetryHasItsOwnTransaction() throws Exception {
+    var attempts = new AtomicInteger();
+    methods.retried(() -> {
+      insert("attempt " + attempts.incrementAndGet());
+      if (attempts.get() == 1) {
+        throw new Declined();
+      }
+    });
+
+    assertThat(committed()).containsExactly("attempt 2");
+  }
+
+  @Test
+  void workOnAnEntityFromOutsideIsNotRetried() {
+    ORDERS.update("insert into item values ('lamp', 0)");
+    var attempts = new AtomicInteger();
+    Work.Action<Exception> failOnce = () -> post(uri("/handlers/", () -> {
+      insertStock("stock");
+      return ResponseEntity.status(attempts.incrementAndGet() % 2 == 1 ? 503 : 200).build();
+    }));
+
+    swallow(() -> methods.taking(new Item("new"), failOnce));
+    attempts.set(0);
+    swallow(() -> call(() -> {
+      Item lamp = entities.find(Item.class, "lamp"); // in the session of Open Session in View
+      methods.distributed(() -> {
+        lamp.quantity++;
+        failOnce.run();
+      });
+    }));
+
+    assertThat(committedStock()).isEmpty();
+  }
+
+  @Test
+  void readOnlyCallerIsRejected() {
+    assertThatThrownBy(() -> methods.readOnly(() -> methods.distributed(() -> items.save(new Item("dropped")))))
+        .hasMessageContaining("in a read-only transaction");
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void innerTransactionThatIsLeftOpenPreventsTheCommit(Role role) {
+    assertFails("has not ended", as(role, () -> {
+      insert("outer");
+      manager.getTransaction(new DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_REQUIRES_NEW));
+      insert("inner");
+    }));
   }
 
   @Test

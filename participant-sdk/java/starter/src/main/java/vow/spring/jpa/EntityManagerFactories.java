@@ -3,6 +3,7 @@ package vow.spring.jpa;
 import jakarta.persistence.EntityManagerFactory;
 import jakarta.transaction.TransactionManager;
 import jakarta.transaction.UserTransaction;
+import org.hibernate.Session;
 import org.hibernate.engine.transaction.jta.platform.internal.AbstractJtaPlatform;
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.SmartInitializingSingleton;
@@ -49,8 +50,14 @@ record EntityManagerFactories(ListableBeanFactory beans, DataSources dataSources
    * service, that interceptor runs inside the transaction; it leaves a session open only if it finds one.
    */
   private static void join(EntityManagerFactory factory, Transaction transaction) {
-    if (factory != null && (transaction.isJoined() || TransactionSynchronizationManager.hasResource(factory))) {
-      EntityManagerFactoryUtils.getTransactionalEntityManager(factory);
+    if (factory == null || !transaction.isJoined() && !TransactionSynchronizationManager.hasResource(factory)) {
+      return;
+    }
+
+    // A rollback detaches these entities, so another attempt would change them in vain.
+    Session session = EntityManagerFactoryUtils.getTransactionalEntityManager(factory).unwrap(Session.class);
+    if (session.getStatistics().getEntityCount() > 0) {
+      transaction.preventRetry("the request has loaded entities before it; load them inside the transactional method");
     }
   }
 
