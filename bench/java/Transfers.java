@@ -48,7 +48,8 @@ public final class Transfers {
       Transfers transfers = new Transfers(arguments);
       Scanner input = new Scanner(System.in);
       while (input.hasNext()) {
-        var interval = new Interval(input.nextInt(), input.nextLong(), input.nextLong(), input.nextInt(), input.nextInt());
+        var interval =
+            new Interval(input.nextInt(), input.nextLong(), input.nextLong(), input.nextInt(), input.nextInt());
         responses.println(transfers.run(interval));
       }
     } catch (Exception failure) {
@@ -118,7 +119,8 @@ public final class Transfers {
 
   // The amounts after the first add up to 0.
   private static void update(Connection connection, int account, int amount, int statements) throws SQLException {
-    try (PreparedStatement move = connection.prepareStatement("update account set balance = balance + ? where id = ?")) {
+    try (
+        PreparedStatement move = connection.prepareStatement("update account set balance = balance + ? where id = ?")) {
       for (int i = 0; i < statements; i++) {
         int further = i % 3 == 0 ? -2 : 1;
         move.setLong(1, i == 0 ? amount : further);

@@ -50,7 +50,8 @@ final class Branches {
     try {
       return transaction.guarded(() -> begin(database));
     } catch (SQLException error) {
-      boolean isTransient = error instanceof SQLTransientException || String.valueOf(error.getSQLState()).matches("(08|53|57).*");
+      boolean isTransient =
+          error instanceof SQLTransientException || String.valueOf(error.getSQLState()).matches("(08|53|57).*");
       transaction.fail((isTransient ? Errors.TRANSIENT : Errors.ROLLBACK_ONLY).with(transaction.name(), error));
       throw error;
     } finally {
@@ -66,7 +67,8 @@ final class Branches {
     }
 
     boolean mayWaitForEarlierCall = branch.isLockTimeout(cause) && transaction instanceof JoinedTransaction;
-    VowException error = (mayWaitForEarlierCall ? Errors.CALL_WAITED_FOR_LOCK : Errors.TRANSIENT).with(transaction.name(), cause);
+    VowException error =
+        (mayWaitForEarlierCall ? Errors.CALL_WAITED_FOR_LOCK : Errors.TRANSIENT).with(transaction.name(), cause);
     if (!branch.failsAfterError()) {
       return transaction.fail(error);
     }
@@ -143,7 +145,8 @@ final class Branches {
   /** Sends the votes one by one. Returns the first response that does not accept its vote, or null. */
   Response vote(Deadline until) {
     for (XaBranch branch : voters()) {
-      Response response = transaction.vow.coordinator.send(Request.post(transaction.xid, "votes", branch.takeVote()), until);
+      Response response =
+          transaction.vow.coordinator.send(Request.post(transaction.xid, "votes", branch.takeVote()), until);
       if (response.verdict() == Verdict.ROLLED_BACK) {
         branch.onRolledBack();
       }
@@ -173,7 +176,8 @@ final class Branches {
     }
 
     String xid = transaction.xidForBranch(database);
-    Branch branch = database.newBranch(new Database.Settings(transaction.path, xid, isolation, isReadOnly, transaction.isLocal()));
+    Branch branch =
+        database.newBranch(new Database.Settings(transaction.path, xid, isolation, isReadOnly, transaction.isLocal()));
     list.add(branch);
     transaction.startTimer();
 

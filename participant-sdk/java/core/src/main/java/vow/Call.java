@@ -28,7 +28,8 @@ public final class Call {
   private final boolean isSeata;
   private final List<Integer> expectedStatuses;
 
-  Call(Transaction transaction, String target, String xid, String path, boolean isSeata, List<Integer> expectedStatuses) {
+  Call(Transaction transaction, String target, String xid, String path, boolean isSeata,
+      List<Integer> expectedStatuses) {
     this.transaction = transaction;
     this.target = target;
     this.isSeata = isSeata;
@@ -88,6 +89,7 @@ public final class Call {
       remedy = isRetryable ? "the transaction is rolled back" : "check the request and the service's log";
       remedy += status / 100 == 4 && !isRetryable ? "; to continue after this status, use Transaction.expecting()" : "";
     }
-    return Errors.SERVICE_FAILED.retryable(isRetryable).with(target, status, detail.isEmpty() ? "" : " (" + detail + ")", remedy);
+    return Errors.SERVICE_FAILED.retryable(isRetryable)
+        .with(target, status, detail.isEmpty() ? "" : " (" + detail + ")", remedy);
   }
 }

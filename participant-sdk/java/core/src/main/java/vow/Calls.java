@@ -27,7 +27,8 @@ final class Calls {
     Vow vow = transaction.vow;
 
     // The query and the user information may be confidential.
-    String target = uri.getScheme() + "://" + String.valueOf(uri.getRawAuthority()).replaceFirst(".*@", "") + uri.getRawPath();
+    String target =
+        uri.getScheme() + "://" + String.valueOf(uri.getRawAuthority()).replaceFirst(".*@", "") + uri.getRawPath();
     boolean isSeata = vow.seataHosts.contains(uri);
     if (!vow.isParticipant(uri)) {
       throw Errors.HOST_NOT_LISTED.with(target);
@@ -40,7 +41,8 @@ final class Calls {
     try {
       String xid = transaction.xid();
       transaction.requireTime(target, "begin");
-      return new Call(transaction, target, xid, Names.callPath(transaction.path, open(target)), isSeata, expectedStatuses);
+      return new Call(
+          transaction, target, xid, Names.callPath(transaction.path, open(target)), isSeata, expectedStatuses);
     } finally {
       beginning.unlock();
     }
@@ -48,7 +50,8 @@ final class Calls {
 
   <T, E extends Exception> T expecting(List<Integer> statuses, Work<T, E> work) throws E {
     if (statuses.stream().anyMatch(status -> status / 100 != 4)) {
-      throw transaction.fail(Errors.BAD_OPTIONS.with("cannot expect " + statuses, "list only statuses from 400 to 499"));
+      throw transaction.fail(
+          Errors.BAD_OPTIONS.with("cannot expect " + statuses, "list only statuses from 400 to 499"));
     }
 
     List<Integer> outer = expectedStatuses;

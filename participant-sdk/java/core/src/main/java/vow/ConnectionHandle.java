@@ -46,7 +46,8 @@ final class ConnectionHandle implements InvocationHandler {
     if (Statement.class.isAssignableFrom(method.getReturnType())) {
       check(arguments);
       Object statement = forward(proxy, target, method, arguments);
-      return newProxy(method.getReturnType(), (wrapper, called, values) -> invokeStatement(wrapper, statement, called, values));
+      return newProxy(
+          method.getReturnType(), (wrapper, called, values) -> invokeStatement(wrapper, statement, called, values));
     }
     if (owner == null) {
       return forward(proxy, target, method, arguments);

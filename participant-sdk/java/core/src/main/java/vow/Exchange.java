@@ -3,8 +3,8 @@ package vow;
 import java.util.List;
 
 /**
- * An incoming HTTP request and its response, for an integration with a server. The integration buffers the response, and
- * sends it only after {@link Vow#serve} or {@link Vow#serveStep} has returned.
+ * An incoming HTTP request and its response, for an integration with a server. The integration buffers the response,
+ * and sends it only after {@link Vow#serve} or {@link Vow#serveStep} has returned.
  */
 public interface Exchange {
   /** {@return the method and the path, such as "POST /charges"} */

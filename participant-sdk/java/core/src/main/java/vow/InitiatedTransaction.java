@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Predicate;
 import vow.database.Branch;
 import vow.database.Database;
 import vow.database.XaBranch;
@@ -61,7 +62,8 @@ final class InitiatedTransaction extends Transaction {
       throw Errors.REGISTERED_SAGA.with();
     }
     if (sagas.size() == MAX_SAGAS) {
-      throw Errors.BAD_OPTIONS.with("a transaction can start at most " + MAX_SAGAS + " sagas", "use several transactions");
+      throw Errors.BAD_OPTIONS.with(
+          "a transaction can start at most " + MAX_SAGAS + " sagas", "use several transactions");
     }
 
     String id = sagas.isEmpty() ? xid() : xid() + "." + sagas.size();
@@ -81,9 +83,9 @@ final class InitiatedTransaction extends Transaction {
   void awaitRollback(Exception cause, boolean willRetry) {
     ObjectNode request = describe(Json.object()).put("wait_finished_ms", WAIT_FINISHED.toMillis());
     Deadline until = Deadline.after(willRetry ? timeout() : WAIT_FINISHED);
-    Verdict verdict = vow.coordinator.send(Request.post(xid, "rollback", request), until, response ->
-        response.verdict() == Verdict.COMMITTED || response.verdict() == Verdict.ROLLED_BACK && !response.hasUnfinishedBranches())
-        .verdict();
+    Predicate<Response> isFinal = response -> response.verdict() == Verdict.COMMITTED
+        || response.verdict() == Verdict.ROLLED_BACK && !response.hasUnfinishedBranches();
+    Verdict verdict = vow.coordinator.send(Request.post(xid, "rollback", request), until, isFinal).verdict();
 
     if (verdict == Verdict.COMMITTED) {
       throw fail(Errors.COMMITTED_BY_OTHER.with(name(), cause));
@@ -200,7 +202,9 @@ final class InitiatedTransaction extends Transaction {
         throw response.toError(name());
       }
       case FORGOTTEN -> throw response.toError(name());
-      default -> throw Errors.IN_DOUBT.with(name(), response.verdict().isRejection() ? response.describe() : request.lastFailure());
+      default ->
+        throw Errors.IN_DOUBT.with(
+            name(), response.verdict().isRejection() ? response.describe() : request.lastFailure());
     }
   }
 

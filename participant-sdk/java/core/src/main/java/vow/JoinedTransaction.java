@@ -71,7 +71,8 @@ final class JoinedTransaction extends Transaction {
     branches.prepare();
     Response refusal = branches.vote(deadline.plus(CALL_TIMEOUT));
     if (refusal != null) {
-      throw refusal.verdict() == Verdict.ROLLED_BACK ? refusal.toError(name()) : Errors.IN_DOUBT.with(name(), refusal.describe());
+      throw refusal.verdict() == Verdict.ROLLED_BACK ? refusal.toError(name())
+                                                     : Errors.IN_DOUBT.with(name(), refusal.describe());
     }
   }
 
@@ -179,7 +180,8 @@ final class JoinedTransaction extends Transaction {
     Set<String> xids = new HashSet<>(values(exchange, "TX_XID", "TX-XID"));
     Names.Context context = null;
     if (!contexts.isEmpty() || xids.isEmpty()) {
-      context = contexts.stream().findFirst().flatMap(Names::parseContext).orElseThrow(() -> Errors.BAD_CONTEXT.with(name));
+      context =
+          contexts.stream().findFirst().flatMap(Names::parseContext).orElseThrow(() -> Errors.BAD_CONTEXT.with(name));
       xids.add(context.xid());
     }
 

@@ -12,8 +12,8 @@ import java.time.Duration;
 import javax.transaction.xa.XAResource;
 
 /**
- * The transactions of a {@link Vow} as JTA, through which Hibernate and Spring take part. A transaction that begins here
- * is {@linkplain Transaction#isLocal local} until it uses a second database or calls a service.
+ * The transactions of a {@link Vow} as JTA, through which Hibernate and Spring take part. A transaction that begins
+ * here is {@linkplain Transaction#isLocal local} until it uses a second database or calls a service.
  */
 public final class JtaManager implements TransactionManager, UserTransaction {
   private final Vow vow;
@@ -131,7 +131,8 @@ public final class JtaManager implements TransactionManager, UserTransaction {
     @Override
     public boolean enlistResource(XAResource resource) throws SystemException {
       transaction.setRollbackOnly();
-      throw new SystemException("Vow cannot enlist an XAResource, because no agent could recover it; publish a message instead");
+      throw new SystemException(
+          "Vow cannot enlist an XAResource, because no agent could recover it; publish a message instead");
     }
 
     @Override

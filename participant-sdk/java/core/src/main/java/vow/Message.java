@@ -57,9 +57,12 @@ public record Message(String topic, String key, byte[] payload, Map<String, Stri
     for (Map.Entry<String, String> header : headers.entrySet()) {
       String name = String.valueOf(header.getKey()).toLowerCase(Locale.ROOT);
       String value = header.getValue();
-      require(HEADER_NAME.matcher(String.valueOf(header.getKey())).matches(), "a header's name must match " + HEADER_NAME);
-      require(!RESERVED_HEADER.matcher(name).matches() && !encoded.has(name), "the header " + name + " is reserved or repeated");
-      require(isUnicode(value) && !CONTROL_CHARACTER.matcher(value).find(), "the header " + name + " has an invalid value");
+      require(
+          HEADER_NAME.matcher(String.valueOf(header.getKey())).matches(), "a header's name must match " + HEADER_NAME);
+      require(!RESERVED_HEADER.matcher(name).matches() && !encoded.has(name),
+          "the header " + name + " is reserved or repeated");
+      require(
+          isUnicode(value) && !CONTROL_CHARACTER.matcher(value).find(), "the header " + name + " has an invalid value");
 
       encoded.put(name, value);
       bytes += name.length() + value.getBytes(UTF_8).length;
@@ -73,7 +76,8 @@ public record Message(String topic, String key, byte[] payload, Map<String, Stri
   }
 
   static void requireText(String subject, String text, int maxBytes) {
-    boolean isValid = isUnicode(text) && !text.isEmpty() && text.indexOf(0) < 0 && text.getBytes(UTF_8).length <= maxBytes;
+    boolean isValid =
+        isUnicode(text) && !text.isEmpty() && text.indexOf(0) < 0 && text.getBytes(UTF_8).length <= maxBytes;
     require(isValid, subject + " must have 1 to " + maxBytes + " bytes of UTF-8, without U+0000");
   }
 

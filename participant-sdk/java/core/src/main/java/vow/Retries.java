@@ -85,7 +85,7 @@ final class Retries {
     return result;
   }
 
-  /** The thrown error does not decide, because it may come from another transaction, or from a callback after the commit. */
+  /** The thrown error does not decide, because it may come from another transaction, or from a later callback. */
   private boolean permitsRetry(Exception thrown) {
     VowException failure = attempt.failure();
     return attempt.isRolledBack() && !(thrown instanceof OutcomeUnknownException)

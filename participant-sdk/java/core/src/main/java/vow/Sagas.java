@@ -85,7 +85,8 @@ public final class Sagas {
     Request request = Request.post("/v1/sagas", body);
     Response response = vow.coordinator.sendFirst(request);
     if (response.text("saga").isEmpty()) {
-      throw request.isInDoubt() ? Errors.SAGA_START_IN_DOUBT.with(key, request.lastFailure()) : failure(request, response);
+      throw request.isInDoubt() ? Errors.SAGA_START_IN_DOUBT.with(key, request.lastFailure())
+                                : failure(request, response);
     }
     return response.text("saga");
   }
@@ -97,7 +98,8 @@ public final class Sagas {
 
   /** Sends a signal to the saga with this name and key. */
   public SignalResult signalByKey(String sagaName, String key, String signal, Object body) {
-    return sendSignal("/v1/signals", Json.object().put("saga_name", sagaName).put("key", key).put("signal", signal), body);
+    return sendSignal(
+        "/v1/signals", Json.object().put("saga_name", sagaName).put("key", key).put("signal", signal), body);
   }
 
   /** Waits until the saga has finished, or for at most the timeout. {@return its status at that time} */
@@ -107,14 +109,16 @@ public final class Sagas {
     Deadline until = Deadline.after(timeout);
     while (true) {
       int waitMillis = Math.min(until.remainingMillis(), MAX_WAIT_MILLIS);
-      Request request = Request.get("/v1/sagas/" + escape(id) + "/end?wait_ms=" + waitMillis, Duration.ofMillis(waitMillis));
+      Request request =
+          Request.get("/v1/sagas/" + escape(id) + "/end?wait_ms=" + waitMillis, Duration.ofMillis(waitMillis));
       Response response = vow.coordinator.send(request, until, result -> result.verdict() != Verdict.OVERLOADED);
 
       State state = parseState(request, response);
       boolean hasFinished = state != State.RUNNING && state != State.COMPENSATING;
       if (hasFinished || until.hasPassed() || Thread.currentThread().isInterrupted()) {
         JsonNode result = response.body().get("result");
-        return new Status(state, response.text("reason"), result == null ? null : result.toString(), response.text("result_error"));
+        return new Status(
+            state, response.text("reason"), result == null ? null : result.toString(), response.text("result_error"));
       }
     }
   }
@@ -151,7 +155,8 @@ public final class Sagas {
   private void rejectInTransaction(String action) {
     Transaction transaction = vow.bound();
     if (transaction != null) {
-      throw transaction.fail(Errors.BAD_OPTIONS.with("cannot " + action + " a saga inside a transaction", "do so after the commit"));
+      throw transaction.fail(
+          Errors.BAD_OPTIONS.with("cannot " + action + " a saga inside a transaction", "do so after the commit"));
     }
   }
 
@@ -163,7 +168,8 @@ public final class Sagas {
     try {
       return State.valueOf(response.text("state").toUpperCase(Locale.ROOT));
     } catch (IllegalArgumentException unknown) {
-      throw Errors.SAGA_IN_DOUBT.with(response.verdict() == Verdict.NO_RESPONSE ? request.lastFailure() : response.describe());
+      throw Errors.SAGA_IN_DOUBT.with(
+          response.verdict() == Verdict.NO_RESPONSE ? request.lastFailure() : response.describe());
     }
   }
 

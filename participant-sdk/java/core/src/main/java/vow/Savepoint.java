@@ -67,7 +67,8 @@ public final class Savepoint {
       transaction.branches.onSuccess(branch);
     } catch (SQLException error) {
       VowException transientError = transaction.branches.onError(branch, error);
-      throw transaction.fail(transientError != null ? transientError : Errors.ROLLBACK_ONLY.with(transaction.name(), error));
+      throw transaction.fail(
+          transientError != null ? transientError : Errors.ROLLBACK_ONLY.with(transaction.name(), error));
     }
   }
 }

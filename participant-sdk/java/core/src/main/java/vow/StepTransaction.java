@@ -30,7 +30,8 @@ final class StepTransaction extends Transaction {
   private int status = 500; // of the handler
 
   private StepTransaction(Vow vow, Exchange exchange, Names.Step step) {
-    super(vow, TransactionOptions.named(step.name()).withIsolation(Connection.TRANSACTION_READ_COMMITTED), Names.ROOT_PATH, false);
+    super(vow, TransactionOptions.named(step.name()).withIsolation(Connection.TRANSACTION_READ_COMMITTED),
+        Names.ROOT_PATH, false);
     this.exchange = exchange;
     this.step = step;
     deadline = Deadline.after(vow.timeout);
@@ -43,7 +44,8 @@ final class StepTransaction extends Transaction {
       return;
     }
 
-    var step = Names.parseStep(header(exchange, "Vow-Saga"), header(exchange, "Vow-Step"), header(exchange, "Idempotency-Key"));
+    var step = Names.parseStep(
+        header(exchange, "Vow-Saga"), header(exchange, "Vow-Step"), header(exchange, "Idempotency-Key"));
     if (step.isEmpty()) {
       Problem.send(exchange, Errors.BAD_OPTIONS.with("the headers of the saga step are invalid",
           "forward Vow-Saga, Vow-Step and Idempotency-Key unchanged"), 400);

@@ -291,7 +291,9 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     return vow.tracing.span(span, Map.of(key, value), () -> xid, success, work);
   }
 
-  /** Ends the unprepared branches, so that a stuck thread holds no locks. A local transaction only loses its statement. */
+  /**
+   * Ends the unprepared branches, so that a stuck thread holds no locks. A local transaction only loses its statement.
+   */
   private void expire() {
     for (Branch branch : branches.list) {
       if (!isLocal && state == State.ACTIVE) {

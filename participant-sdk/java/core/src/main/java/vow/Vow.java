@@ -91,7 +91,8 @@ public final class Vow implements AutoCloseable {
 
     var resource = new Resource(this, new Database(name, true, pool, schema));
     if (resources.putIfAbsent(name, resource) != null) {
-      throw Errors.BAD_OPTIONS.with("the resource '" + name + "' is enlisted twice", "give each database one pool and one name");
+      throw Errors.BAD_OPTIONS.with(
+          "the resource '" + name + "' is enlisted twice", "give each database one pool and one name");
     }
     return resource;
   }
@@ -105,7 +106,8 @@ public final class Vow implements AutoCloseable {
   public Resource resource(String name) {
     Resource resource = resources.get(name);
     if (resource == null) {
-      VowException error = Errors.BAD_OPTIONS.with("no resource is named '" + name + "'", "use one of " + resources.keySet());
+      VowException error =
+          Errors.BAD_OPTIONS.with("no resource is named '" + name + "'", "use one of " + resources.keySet());
       throw current().map(transaction -> transaction.fail(error)).orElse(error);
     }
     return resource;
@@ -164,7 +166,8 @@ public final class Vow implements AutoCloseable {
   /** Waits for the outcome after an {@link OutcomeUnknownException}. It is still unknown after the timeout. */
   public Outcome outcome(String xid, Duration wait) {
     if (xid == null || !Names.XID.matcher(xid).matches()) {
-      throw Errors.BAD_OPTIONS.with("'" + xid + "' is not an xid", "a local commit has none; look for its changes in the database");
+      throw Errors.BAD_OPTIONS.with(
+          "'" + xid + "' is not an xid", "a local commit has none; look for its changes in the database");
     }
     return Outcomes.of(coordinator.send(Request.outcome(xid), Deadline.after(wait)));
   }
@@ -218,7 +221,8 @@ public final class Vow implements AutoCloseable {
     try {
       long lost = outcomes.drain(Deadline.after(InitiatedTransaction.WAIT_FINISHED));
       if (lost > 0) {
-        LOG.log(WARNING, "closing before the outcome of " + lost + " transactions is known; their callbacks may not run");
+        LOG.log(
+            WARNING, "closing before the outcome of " + lost + " transactions is known; their callbacks may not run");
       }
     } catch (InterruptedException interrupted) {
       Thread.currentThread().interrupt();

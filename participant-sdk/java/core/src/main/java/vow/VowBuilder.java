@@ -127,7 +127,8 @@ public final class VowBuilder {
   Coordinator newCoordinator() {
     List<Endpoint> nodes = Endpoint.parseList(endpoints);
     if (nodes.isEmpty()) {
-      throw Errors.BAD_OPTIONS.with("the endpoints '" + endpoints + "' have no HTTP address", "list the nodes with the port 7480");
+      throw Errors.BAD_OPTIONS.with(
+          "the endpoints '" + endpoints + "' have no HTTP address", "list the nodes with the port 7480");
     }
     if (token != null && !token.matches("\\p{Graph}+")) {
       throw Errors.BAD_OPTIONS.with("the token is empty or has an invalid character", "remove any line break from it");

@@ -61,7 +61,8 @@ class VectorsTest {
     }
 
     section("invalid_contexts").forEach(each -> assertTrue(Names.parseContext(each.asText()).isEmpty(), each.asText()));
-    section("invalid_branch_lists").forEach(each -> assertTrue(Names.parseBranches(each.asText()).isEmpty(), each.asText()));
+    section("invalid_branch_lists")
+        .forEach(each -> assertTrue(Names.parseBranches(each.asText()).isEmpty(), each.asText()));
   }
 
   @Test
@@ -80,7 +81,8 @@ class VectorsTest {
       assertEquals(each.get("http").valueStream().map(JsonNode::asText).toList(),
           Endpoint.parseList(text(each, "text")).stream().map(Endpoint::toString).toList());
     }
-    section("invalid_endpoints").forEach(each -> assertThrows(VowException.class, () -> Endpoint.parseList(each.asText())));
+    section("invalid_endpoints")
+        .forEach(each -> assertThrows(VowException.class, () -> Endpoint.parseList(each.asText())));
   }
 
   @Test

@@ -66,14 +66,16 @@ class Worker {
       String statement = element.asText();
       if (statement.startsWith("-- publish ")) {
         JsonNode message = argument(statement);
-        resource().publish(Message.of(message.get("topic").asText(), message.get("key").asText(), message.get("payload").asText()));
+        resource().publish(
+            Message.of(message.get("topic").asText(), message.get("key").asText(), message.get("payload").asText()));
       } else if (statement.startsWith("-- once ")) {
         JsonNode message = argument(statement);
         if (!resource().once(message.get("consumer").asText(), message.get("id").asText())) {
           return;
         }
       } else if (statement.startsWith("-- unwrapped")) {
-        database.execute((Connection handle) -> handle.getMetaData().getConnection().createStatement().execute(statement));
+        database.execute(
+            (Connection handle) -> handle.getMetaData().getConnection().createStatement().execute(statement));
       } else {
         ignoringErrorsIf(statement.startsWith("-- ignore"), () -> database.execute(statement.replace("{trace}", "")));
       }
@@ -95,7 +97,8 @@ class Worker {
     if (call.path("outside").asBoolean()) {
       vow.withoutTransaction(() -> request.retrieve().toBodilessEntity());
     } else {
-      vow.current().orElseThrow().expecting(expected, () -> request.exchange((sent, response) -> response.getStatusCode()));
+      vow.current().orElseThrow().expecting(
+          expected, () -> request.exchange((sent, response) -> response.getStatusCode()));
     }
   }
 

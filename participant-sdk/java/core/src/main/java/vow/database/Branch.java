@@ -74,7 +74,9 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   /** Returns whether another attempt at the transaction may avoid this error of the application's statement. */
   public abstract boolean isTransient(SQLException error);
 
-  /** Returns whether the server rejects all further statements after an error, until the application has reverted it. */
+  /**
+   * Returns whether the server rejects all further statements after an error, until the application has reverted it.
+   */
   public boolean failsAfterError() {
     return database.isPostgres();
   }

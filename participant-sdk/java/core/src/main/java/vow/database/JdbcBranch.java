@@ -5,7 +5,9 @@ import java.sql.SQLException;
 import vow.VowException;
 import vow.internal.Errors;
 
-/** An ordinary JDBC transaction, on any database. Unless it is read-only, it must be the only work of its transaction. */
+/**
+ * An ordinary JDBC transaction, on any database. Unless it is read-only, it must be the only work of its transaction.
+ */
 final class JdbcBranch extends Branch {
   private boolean hadAutoCommit;
   private boolean hasSetReadOnly;

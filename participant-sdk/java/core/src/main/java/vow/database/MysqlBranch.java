@@ -23,7 +23,8 @@ final class MysqlBranch extends XaBranch {
 
   @Override
   public void begin() {
-    runOrDiscard(this::sendBegin, error -> Errors.mysql(number(error)).with("beginning a branch on " + database.name(), error));
+    runOrDiscard(
+        this::sendBegin, error -> Errors.mysql(number(error)).with("beginning a branch on " + database.name(), error));
   }
 
   @Override

@@ -117,7 +117,8 @@ final class PostgresBranch extends XaBranch {
       return Errors.POSTGRES_TOO_MANY_PREPARED.with(preparedName(), error);
     }
     if (hasState(error, "55000", "0A000")) {
-      return Errors.POSTGRES_CANNOT_BE_PREPARED.with(preparedName(), error, "remove the statement that the server names");
+      return Errors.POSTGRES_CANNOT_BE_PREPARED.with(
+          preparedName(), error, "remove the statement that the server names");
     }
     return Errors.POSTGRES_PREPARE_FAILED.retryable(isRetryable(error)).with(preparedName(), error);
   }
@@ -141,7 +142,8 @@ final class PostgresBranch extends XaBranch {
   }
 
   private void endDurably(String work, String ending) throws SQLException {
-    String durability = "set local synchronous_commit = " + session.setting() + "; set local client_min_messages = warning";
+    String durability =
+        "set local synchronous_commit = " + session.setting() + "; set local client_min_messages = warning";
     SQLWarning warnings = execute(work + "; " + durability + "; " + ending);
 
     for (SQLWarning warning = warnings; warning != null; warning = warning.getNextWarning()) {

@@ -34,8 +34,10 @@ public final class Tables {
   /** The headers and the xid may be null. */
   public void insertMessage(String id, String topic, String key, byte[] payload, String headers, String xid)
       throws SQLException {
-    update("insert into " + database.table("vow_outbox") + " (id, topic, message_key, payload, headers, xid, created_at) "
-        + "values (?, ?, ?, ?, ?, ?, " + database.now() + ")", id, topic, key, payload, headers, xid);
+    update("insert into " + database.table("vow_outbox")
+            + " (id, topic, message_key, payload, headers, xid, created_at) "
+            + "values (?, ?, ?, ?, ?, ?, " + database.now() + ")",
+        id, topic, key, payload, headers, xid);
   }
 
   /** Locks the slot of a topic and key until the branch has finished. */
@@ -57,7 +59,8 @@ public final class Tables {
     String table = database.table("vow_inbox");
     String values = " values (?, ?, " + database.now() + ", 0) ";
     if (!database.isPostgres()) {
-      return update("insert into " + table + values + "on duplicate key update duplicates = duplicates + 1", consumer, id) == 1;
+      String sql = "insert into " + table + values + "on duplicate key update duplicates = duplicates + 1";
+      return update(sql, consumer, id) == 1;
     }
 
     String sql = "insert into " + table + " as i" + values
@@ -78,7 +81,8 @@ public final class Tables {
 
     String sql = "select nonce, state, payload from " + database.table("vow_branch")
         + " where xid = ? and branch = ? limit 1 for update";
-    try (PreparedStatement statement = prepare(sql, step.xid(), step.branch()); ResultSet rows = statement.executeQuery()) {
+    try (PreparedStatement statement = prepare(sql, step.xid(), step.branch());
+        ResultSet rows = statement.executeQuery()) {
       rows.next();
       byte[] payload = rows.getBytes(3);
       var row = new StepRow(rows.getLong(1), rows.getString(2), payload, Arrays.equals(payload, attempt));
@@ -92,8 +96,8 @@ public final class Tables {
 
   /** The payload may be null. */
   public void setStep(Names.Step step, String state, byte[] payload) throws SQLException {
-    String sql = "update " + database.table("vow_branch") + " set nonce = " + (step.generation() + 1) + ", state = '" + state
-        + "', payload = ?, created_at = " + database.now() + " where xid = ? and branch = ?";
+    String sql = "update " + database.table("vow_branch") + " set nonce = " + (step.generation() + 1) + ", state = '"
+        + state + "', payload = ?, created_at = " + database.now() + " where xid = ? and branch = ?";
     update(sql, payload, step.xid(), step.branch());
   }
 

@@ -14,8 +14,8 @@ import vow.internal.Response.Verdict;
 /**
  * The client of the cluster: the choice of a route, repetitions, and the rule for outages.
  *
- * <p>An interrupt does not end a request, because an abandoned commit would have an unknown outcome. Every request has a
- * time limit, and the thread keeps its interrupt status.
+ * <p>An interrupt does not end a request, because an abandoned commit would have an unknown outcome. Every request has
+ * a time limit, and the thread keeps its interrupt status.
  */
 public final class Coordinator {
   public static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
@@ -57,7 +57,8 @@ public final class Coordinator {
 
   /** Repeats the request until it has a verdict on the transaction, or is rejected. */
   public Response send(Request request, Deadline until) {
-    return send(request, until, response -> response.verdict() != Verdict.UNDECIDED && response.verdict() != Verdict.OPEN);
+    return send(
+        request, until, response -> response.verdict() != Verdict.UNDECIDED && response.verdict() != Verdict.OPEN);
   }
 
   /** Sends a request that begins new work. Returns the verdict NO_RESPONSE once an outage has lasted too long. */

@@ -29,8 +29,8 @@ public final class Hosts {
 
     String defaultPort = "https".equalsIgnoreCase(uri.getScheme()) ? "443" : "80";
     String port = address.port() == null ? defaultPort : address.port();
-    return elements.stream()
-        .anyMatch(element -> matches(element.host(), address.host()) && (element.port() == null || element.port().equals(port)));
+    return elements.stream().anyMatch(
+        element -> matches(element.host(), address.host()) && (element.port() == null || element.port().equals(port)));
   }
 
   private static boolean matches(String pattern, String host) {
@@ -40,7 +40,8 @@ public final class Hosts {
   private static Address parseElement(String element) {
     Address address = parse(element.strip());
     if (address == null) {
-      throw Errors.BAD_OPTIONS.with("invalid host '" + element + "'", "write HOST, HOST:PORT or *.DOMAIN, and not a URL");
+      throw Errors.BAD_OPTIONS.with(
+          "invalid host '" + element + "'", "write HOST, HOST:PORT or *.DOMAIN, and not a URL");
     }
     return address;
   }

@@ -97,7 +97,9 @@ public final class Names {
     if (preparations.isEmpty()) {
       return "1";
     }
-    return preparations.stream().map(each -> "1." + each.branch() + "." + each.nonce()).collect(Collectors.joining(","));
+    return preparations.stream()
+        .map(each -> "1." + each.branch() + "." + each.nonce())
+        .collect(Collectors.joining(","));
   }
 
   /** Parses the headers Vow-Saga, Vow-Step and Idempotency-Key, which must agree. */

@@ -9,7 +9,6 @@ import java.util.Deque;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
-import vow.VowException;
 
 /** A node of the coordinator, and the idle connections to it. */
 final class Node {
@@ -57,7 +56,7 @@ final class Node {
   private HttpConnection connect(Deadline until) throws IOException {
     try {
       return new HttpConnection(endpoint, tls == null ? null : tls.get(), until);
-    } catch (VowException unreadableFiles) { // They may be in the middle of a renewal.
+    } catch (RuntimeException unreadableFiles) { // Those for TLS may be in the middle of a renewal.
       throw new IOException(unreadableFiles.getMessage(), unreadableFiles);
     }
   }

@@ -60,7 +60,8 @@ public final class Outcomes {
     if (outcome == Outcome.ROLLED_BACK || outcome == Outcome.COMMITTED && !response.hasUnfinishedBranches()) {
       watch.listener().accept(outcome);
     } else if (outcome == Outcome.COMMITTED && watch.known() != outcome) {
-      schedule(new Watch(watch.xid(), Deadline.after(WAIT_FINISHED), watch.listener(), outcome), INITIAL_BACKOFF_MILLIS);
+      schedule(
+          new Watch(watch.xid(), Deadline.after(WAIT_FINISHED), watch.listener(), outcome), INITIAL_BACKOFF_MILLIS);
     } else if (watch.until().hasPassed()) {
       watch.listener().accept(watch.known());
     } else {

@@ -7,8 +7,8 @@ import vow.VowException;
 
 /** A response of the coordinator. A rejection by status has the form of a verdict too. */
 public record Response(Verdict verdict, JsonNode body) {
-  private static final ErrorTemplate OVERLOADED = new ErrorTemplate("VOW-3003", "rolled_back", Outcome.ROLLED_BACK, true,
-      "the coordinator rejected '{}': {}", "retry later, or add capacity");
+  private static final ErrorTemplate OVERLOADED = new ErrorTemplate("VOW-3003", "rolled_back", Outcome.ROLLED_BACK,
+      true, "the coordinator rejected '{}': {}", "retry later, or add capacity");
   private static final ErrorTemplate INVALID = new ErrorTemplate("VOW-3004", "rolled_back", Outcome.ROLLED_BACK, false,
       "the coordinator rejected '{}': {}", "correct the request");
 
@@ -74,7 +74,8 @@ public record Response(Verdict verdict, JsonNode body) {
 
     String code = text("code");
     if (verdict == Verdict.FORGOTTEN) {
-      return new ErrorTemplate(code, "outcome_unknown", Outcome.UNKNOWN, false, "the outcome of '{}' is unknown: {}", "{}")
+      return new ErrorTemplate(
+          code, "outcome_unknown", Outcome.UNKNOWN, false, "the outcome of '{}' is unknown: {}", "{}")
           .with(name, describe(), text("remedy"));
     }
 

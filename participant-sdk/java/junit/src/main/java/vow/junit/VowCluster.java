@@ -30,8 +30,8 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  * static VowCluster cluster = new VowCluster().database("orders", "postgresql://orders@localhost/orders");
  * }</pre>
  *
- * <p>It sets the system property {@code vow.endpoints}, which Spring Boot reads. All test classes with the same settings
- * share one cluster until the JVM exits, because Spring keeps their application contexts too.
+ * <p>It sets the system property {@code vow.endpoints}, which Spring Boot reads. All test classes with the same
+ * settings share one cluster until the JVM exits, because Spring keeps their application contexts too.
  */
 public final class VowCluster implements BeforeAllCallback {
   private static final Duration START_TIMEOUT = Duration.ofSeconds(60);
@@ -44,7 +44,9 @@ public final class VowCluster implements BeforeAllCallback {
   /** Creates a cluster without databases. */
   public VowCluster() {}
 
-  /** Lets the agent serve a database. The URL is {@code postgresql://USER@HOST/NAME} or {@code mysql://USER@HOST/NAME}. */
+  /**
+   * Lets the agent serve a database. The URL is {@code postgresql://USER@HOST/NAME} or {@code mysql://USER@HOST/NAME}.
+   */
   public VowCluster database(String resource, String url) {
     return database(resource, () -> url);
   }
@@ -88,8 +90,8 @@ public final class VowCluster implements BeforeAllCallback {
     try {
       Path directory = Files.createTempDirectory("vow-test-");
       List<String> addresses = freeAddresses();
-      List<String> command = new ArrayList<>(List.of(binary, "serve", "--dev",
-          "--http.listen=" + addresses.get(0), "--client.listen=" + addresses.get(1), "--peer.listen=" + addresses.get(2)));
+      List<String> command = new ArrayList<>(List.of(binary, "serve", "--dev", "--http.listen=" + addresses.get(0),
+          "--client.listen=" + addresses.get(1), "--peer.listen=" + addresses.get(2)));
       command.addAll(flags);
 
       // The developer's variables may configure another cluster.
@@ -104,7 +106,8 @@ public final class VowCluster implements BeforeAllCallback {
       awaitAgent(process, addresses.get(0), log);
       return "http://" + addresses.get(0) + ",vow://" + addresses.get(1);
     } catch (IOException | InterruptedException error) {
-      throw new IllegalStateException("cannot start '" + binary + "'; install Vow, or set VOW_BINARY to its path", error);
+      throw new IllegalStateException(
+          "cannot start '" + binary + "'; install Vow, or set VOW_BINARY to its path", error);
     }
   }
 
@@ -113,7 +116,8 @@ public final class VowCluster implements BeforeAllCallback {
     while (!isServing(address)) {
       if (!process.isAlive() || System.nanoTime() > deadline) {
         process.destroyForcibly();
-        throw new IllegalStateException("`vow serve --dev` does not serve " + databases.keySet() + ":\n" + Files.readString(log));
+        throw new IllegalStateException(
+            "`vow serve --dev` does not serve " + databases.keySet() + ":\n" + Files.readString(log));
       }
       Thread.sleep(50);
     }
@@ -121,7 +125,8 @@ public final class VowCluster implements BeforeAllCallback {
 
   private boolean isServing(String address) {
     try {
-      var request = (HttpURLConnection) URI.create("http://" + address + "/v1/resources").toURL().openConnection(Proxy.NO_PROXY);
+      var request =
+          (HttpURLConnection) URI.create("http://" + address + "/v1/resources").toURL().openConnection(Proxy.NO_PROXY);
       request.setReadTimeout(2000);
       String resources = new String(request.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
       return Pattern.compile("\"agents\": ?[1-9]").matcher(resources).results().count() >= databases.size();

@@ -45,7 +45,8 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
 
   /** {@return whether the connections of the data source belong to the thread's transaction} */
   public boolean isManaged(DataSource source) {
-    return managed.contains(source) || source instanceof DelegatingDataSource outer && isManaged(outer.getTargetDataSource());
+    return managed.contains(source)
+        || source instanceof DelegatingDataSource outer && isManaged(outer.getTargetDataSource());
   }
 
   /** Throws if a second manager would commit the work on this data source. */
@@ -58,12 +59,14 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
 
   @Override
   public Object postProcessAfterInitialization(Object bean, String name) {
-    if (!(bean instanceof DataSource pool) || ScopedProxyUtils.isScopedTarget(name) || properties.exempt().contains(name)) {
+    if (!(bean instanceof DataSource pool) || ScopedProxyUtils.isScopedTarget(name)
+        || properties.exempt().contains(name)) {
       return bean;
     }
 
     String resource = properties.resources().get(name);
-    boolean isBuiltOnOthers = isManaged(pool) || Stream.of(beans.getDependenciesForBean(name)).anyMatch(this::isManagedBean);
+    boolean isBuiltOnOthers =
+        isManaged(pool) || Stream.of(beans.getDependenciesForBean(name)).anyMatch(this::isManagedBean);
     if (resource == null && isBuiltOnOthers) {
       managed.add(bean);
       return bean;
@@ -87,7 +90,8 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
         .filter(name -> !known.contains(name))
         .findFirst()
         .ifPresent(name -> {
-          throw Errors.BAD_OPTIONS.with("vow.resources or vow.exempt names '" + name + "', which is not a DataSource bean",
+          throw Errors.BAD_OPTIONS.with(
+              "vow.resources or vow.exempt names '" + name + "', which is not a DataSource bean",
               "write vow.resources.BEAN=RESOURCE, where BEAN is one of " + known);
         });
 
@@ -116,7 +120,8 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
       }
 
       Object[] login = invocation.getArguments();
-      return login.length == 0 ? resource.getConnection() : resource.getConnection((String) login[0], (String) login[1]);
+      return login.length == 0 ? resource.getConnection()
+                               : resource.getConnection((String) login[0], (String) login[1]);
     });
 
     Object proxy = factory.getProxy(beans.getBeanClassLoader());

@@ -20,8 +20,8 @@ import vow.Work;
 import vow.internal.Errors;
 
 /**
- * Rejects work that has lost its transaction, and would commit alone: in a task that a transaction has submitted, and in
- * a method with {@link VowTransactional} that was not called through its proxy.
+ * Rejects work that has lost its transaction, and would commit alone: in a task that a transaction has submitted, and
+ * in a method with {@link VowTransactional} that was not called through its proxy.
  */
 public final class EscapeGuard implements BeanPostProcessor {
   private static final StackWalker STACK = StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE);
@@ -92,7 +92,8 @@ public final class EscapeGuard implements BeanPostProcessor {
 
   private void register(Method method) {
     if ((method.getModifiers() & UNREACHABLE_BY_PROXY) != 0) {
-      throw Errors.BAD_OPTIONS.with("@VowTransactional has no effect on " + method, "make the method public, and neither static nor final");
+      throw Errors.BAD_OPTIONS.with(
+          "@VowTransactional has no effect on " + method, "make the method public, and neither static nor final");
     }
 
     // That advice runs inside Vow's, so it would leave the transaction.
@@ -102,8 +103,10 @@ public final class EscapeGuard implements BeanPostProcessor {
           "remove it; for an independent transaction, call the method in Vow.withoutTransaction()");
     }
 
-    var signature = new Signature(method.getName(), MethodType.methodType(method.getReturnType(), method.getParameterTypes()));
-    transactionalMethods.computeIfAbsent(method.getDeclaringClass(), type -> ConcurrentHashMap.newKeySet()).add(signature);
+    var signature =
+        new Signature(method.getName(), MethodType.methodType(method.getReturnType(), method.getParameterTypes()));
+    transactionalMethods.computeIfAbsent(method.getDeclaringClass(), type -> ConcurrentHashMap.newKeySet())
+        .add(signature);
   }
 
   private boolean isTransactional(StackWalker.StackFrame frame) {

@@ -17,7 +17,8 @@ final class ObservationTracer implements Tracer {
 
   /** The beans are looked up at their first use, because the meters depend on the data sources. */
   ObservationTracer(BeanFactory beans) {
-    registry = SingletonSupplier.of(() -> beans.getBeanProvider(ObservationRegistry.class).getIfUnique(() -> ObservationRegistry.NOOP));
+    registry = SingletonSupplier.of(
+        () -> beans.getBeanProvider(ObservationRegistry.class).getIfUnique(() -> ObservationRegistry.NOOP));
 
     boolean hasTracing = ClassUtils.isPresent("io.micrometer.tracing.Tracer", getClass().getClassLoader());
     traceparent = SingletonSupplier.of(() -> hasTracing ? new CurrentTrace(beans) : () -> null);
@@ -30,7 +31,8 @@ final class ObservationTracer implements Tracer {
     }
 
     // Each meter needs the same tags in all of its samples.
-    Observation observation = Observation.createNotStarted(name, registry.get()).lowCardinalityKeyValue("error.type", "none");
+    Observation observation =
+        Observation.createNotStarted(name, registry.get()).lowCardinalityKeyValue("error.type", "none");
     tag(observation, name, attributes);
     Observation.Scope scope = observation.start().openScope();
 
@@ -62,7 +64,8 @@ final class ObservationTracer implements Tracer {
     private final io.micrometer.tracing.Tracer tracer;
 
     CurrentTrace(BeanFactory beans) {
-      tracer = beans.getBeanProvider(io.micrometer.tracing.Tracer.class).getIfUnique(() -> io.micrometer.tracing.Tracer.NOOP);
+      tracer = beans.getBeanProvider(io.micrometer.tracing.Tracer.class)
+                   .getIfUnique(() -> io.micrometer.tracing.Tracer.NOOP);
     }
 
     @Override

@@ -62,7 +62,10 @@ public class VowAutoConfiguration {
         .seataHosts(properties.seataHosts())
         .tracer(new ObservationTracer(beans));
 
-    Optional.ofNullable(properties.endpoints()).map(list -> String.join(",", list)).flatMap(VowAutoConfiguration::ifSet).ifPresent(builder::endpoints);
+    Optional.ofNullable(properties.endpoints())
+        .map(list -> String.join(",", list))
+        .flatMap(VowAutoConfiguration::ifSet)
+        .ifPresent(builder::endpoints);
     ifSet(properties.token()).ifPresent(builder::token);
     ifSet(properties.caFile()).map(Path::of).ifPresent(builder::caFile);
     ifSet(properties.certFile()).map(Path::of).ifPresent(builder::certFile);
@@ -95,7 +98,8 @@ public class VowAutoConfiguration {
         throw Errors.BAD_OPTIONS.with("Vow needs Spring Boot 3.2 or later", "upgrade Spring Boot");
       }
       if (beans.containsBean("globalTransactionScanner")) {
-        throw Errors.BAD_OPTIONS.with("Seata's starter and Vow's would both wrap the data sources", "remove one of them from this service");
+        throw Errors.BAD_OPTIONS.with(
+            "Seata's starter and Vow's would both wrap the data sources", "remove one of them from this service");
       }
       if (beans.containsBean(MANAGER)) {
         throw Errors.BAD_OPTIONS.with("the bean '" + MANAGER + "' competes with Vow's transaction manager",

@@ -10,8 +10,8 @@ import org.springframework.context.annotation.Configuration;
 import vow.Vow;
 
 /**
- * Provides the health indicator {@code vow}. Without a coordinator it is DEGRADED, which leaves the application UP: local
- * work continues, and a restart would not help.
+ * Provides the health indicator {@code vow}. Without a coordinator it is DEGRADED, which leaves the application UP:
+ * local work continues, and a restart would not help.
  */
 @AutoConfiguration(after = VowAutoConfiguration.class)
 @ConditionalOnBean(Vow.class)
@@ -44,7 +44,9 @@ public class VowHealthAutoConfiguration {
     org.springframework.boot.health.contributor.HealthIndicator vowHealthIndicator(Vow vow) {
       return () -> {
         Map<String, String> problems = problems(vow);
-        return org.springframework.boot.health.contributor.Health.status(status(problems)).withDetails(problems).build();
+        return org.springframework.boot.health.contributor.Health.status(status(problems))
+            .withDetails(problems)
+            .build();
       };
     }
   }

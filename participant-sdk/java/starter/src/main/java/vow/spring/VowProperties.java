@@ -71,7 +71,8 @@ public record VowProperties(
 
       // Spring Boot leaves a placeholder in place if its variable is missing, and anybody could guess that secret.
       if (parts.length != 2 || parts[0].isBlank() || parts[1].isBlank() || text.contains("${")) {
-        throw Errors.BAD_OPTIONS.with("invalid " + property, "write \"NAME: VALUE\", and set the variables that it uses");
+        throw Errors.BAD_OPTIONS.with(
+            "invalid " + property, "write \"NAME: VALUE\", and set the variables that it uses");
       }
       return new Header(parts[0].strip(), parts[1].strip());
     }

@@ -4,8 +4,8 @@ import org.springframework.core.task.TaskDecorator;
 import vow.Vow;
 
 /**
- * Makes a task fail if a transaction has submitted it and it uses a database or a service, because that work would commit
- * alone. The executors that the application has as beans get it automatically.
+ * Makes a task fail if a transaction has submitted it and it uses a database or a service, because that work would
+ * commit alone. The executors that the application has as beans get it automatically.
  */
 public final class VowTaskDecorator implements TaskDecorator {
   private final Vow vow;

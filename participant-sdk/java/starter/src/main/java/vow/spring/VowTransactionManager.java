@@ -103,7 +103,8 @@ public final class VowTransactionManager extends JtaTransactionManager implement
   }
 
   @Override
-  protected void doJtaBegin(JtaTransactionObject object, TransactionDefinition definition) throws NotSupportedException {
+  protected void doJtaBegin(JtaTransactionObject object, TransactionDefinition definition)
+      throws NotSupportedException {
     if (definition instanceof Scope scope) {
       vow.jta().begin(scope.transaction());
       return;
@@ -199,7 +200,8 @@ public final class VowTransactionManager extends JtaTransactionManager implement
       vow.jta().rollback();
     }
 
-    var error = Errors.BAD_OPTIONS.with("an inner transaction has not ended", "commit or roll it back in a finally block");
+    var error =
+        Errors.BAD_OPTIONS.with("an inner transaction has not ended", "commit or roll it back in a finally block");
     if (expected == null) {
       logger.error("rolled back a transaction", error);
       return;

@@ -13,7 +13,8 @@ import vow.TransactionOptions;
  * Runs a method in a transaction across databases and services, and runs it again after a transient failure.
  *
  * <p>Any exception rolls the transaction back, even a checked one. So does an HTTP response with an error status.
- * If the thread already has a transaction, the method joins it. On a class, the annotation applies to its public methods.
+ * If the thread already has a transaction, the method joins it. On a class, the annotation applies to its public
+ * methods.
  */
 @Documented
 @Inherited

@@ -98,7 +98,8 @@ final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
 
     // An entity keeps the changes and the ID of a failed attempt.
     boolean isOutermost = vow.get().current().isEmpty();
-    boolean takesEntity = isOutermost && Stream.of(invocation.getArguments()).anyMatch(VowTransactionalAdvisor::hasEntity);
+    boolean takesEntity =
+        isOutermost && Stream.of(invocation.getArguments()).anyMatch(VowTransactionalAdvisor::hasEntity);
 
     try {
       return guard.deliberately(() -> vow.get().call(options, () -> {
@@ -136,7 +137,8 @@ final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
   }
 
   private static TransactionOptions readOptions(MethodInvocation invocation) {
-    Method method = AopUtils.getMostSpecificMethod(invocation.getMethod(), AopUtils.getTargetClass(invocation.getThis()));
+    Method method =
+        AopUtils.getMostSpecificMethod(invocation.getMethod(), AopUtils.getTargetClass(invocation.getThis()));
     VowTransactional annotation = find(method);
     String defaultName = method.getDeclaringClass().getSimpleName() + "." + method.getName();
 

@@ -39,7 +39,9 @@ class CallsTest extends ShopTest {
 
     assertFails("VOW-5020", () -> {
       insertStock("own");
-      assertThatThrownBy(() -> post(declining)).isInstanceOf(HttpClientErrorException.class).hasMessageContaining("no funds");
+      assertThatThrownBy(() -> post(declining))
+          .isInstanceOf(HttpClientErrorException.class)
+          .hasMessageContaining("no funds");
     });
   }
 
@@ -69,7 +71,8 @@ class CallsTest extends ShopTest {
       }
     });
 
-    assertThatThrownBy(() -> methods.distributed(() -> post(conflicting))).isInstanceOf(HttpClientErrorException.Conflict.class);
+    assertThatThrownBy(() -> methods.distributed(() -> post(conflicting)))
+        .isInstanceOf(HttpClientErrorException.Conflict.class);
   }
 
   @Test
@@ -87,8 +90,10 @@ class CallsTest extends ShopTest {
 
   @Test
   void forgedContextIsRejected() {
-    var forged = http.build().post().uri(uri(() -> insert("forged"))).header("TX_XID", "a").header("X-Service-Token", "guess");
-    assertThatThrownBy(() -> forged.retrieve().toBodilessEntity()).isInstanceOf(HttpClientErrorException.Forbidden.class);
+    var forged =
+        http.build().post().uri(uri(() -> insert("forged"))).header("TX_XID", "a").header("X-Service-Token", "guess");
+    assertThatThrownBy(() -> forged.retrieve().toBodilessEntity())
+        .isInstanceOf(HttpClientErrorException.Forbidden.class);
   }
 
   @Test

@@ -72,7 +72,8 @@ class ConfigurationTest {
     withStock.withPropertyValues("vow.resources.stock=stock", "vow.coordinator-timeout=200ms")
         .withPropertyValues("vow.endpoints=127.0.0.1:1")
         .run(context -> {
-          assertThatThrownBy(() -> insertIntoBoth(context)).hasMessageContainingAll("VOW-5001", "127.0.0.1:1", "vow.endpoints");
+          assertThatThrownBy(() -> insertIntoBoth(context))
+              .hasMessageContainingAll("VOW-5001", "127.0.0.1:1", "vow.endpoints");
           assertThat(context.getBean(Vow.class).probe()).isPresent();
 
           insert(context, "dataSource", "alone");
@@ -86,7 +87,8 @@ class ConfigurationTest {
     withStock.withPropertyValues("vow.resources.stock=stok").run(context -> {
       assertThatThrownBy(() -> insertIntoBoth(context)).hasMessageContainingAll("VOW-5175", "stok", "vow agent");
 
-      assertThat(ShopTest.ORDERS.queryForList(Servers.IS_POSTGRES ? "select gid from pg_prepared_xacts" : "XA RECOVER")).isEmpty();
+      assertThat(ShopTest.ORDERS.queryForList(Servers.IS_POSTGRES ? "select gid from pg_prepared_xacts" : "XA RECOVER"))
+          .isEmpty();
       assertThat(ShopTest.committed()).isEmpty();
     });
   }
@@ -112,11 +114,14 @@ class ConfigurationTest {
     embedded.setUrl("jdbc:h2:mem:test;DB_CLOSE_DELAY=-1");
     new JdbcTemplate(embedded).execute("create table item (name varchar(20), quantity int)");
 
-    application.withBean("stock", DataSource.class, () -> embedded).withPropertyValues("vow.resources.stock=stock").run(context -> {
-      context.getBean(Vow.class).run("alone", () -> insert(context, "stock", "alone"));
-      assertThatThrownBy(() -> insertIntoBoth(context)).hasMessageContaining("VOW-5061");
-      assertThat(new JdbcTemplate(embedded).queryForList("select name from item", String.class)).containsExactly("alone");
-    });
+    application.withBean("stock", DataSource.class, () -> embedded)
+        .withPropertyValues("vow.resources.stock=stock")
+        .run(context -> {
+          context.getBean(Vow.class).run("alone", () -> insert(context, "stock", "alone"));
+          assertThatThrownBy(() -> insertIntoBoth(context)).hasMessageContaining("VOW-5061");
+          assertThat(new JdbcTemplate(embedded).queryForList("select name from item", String.class))
+              .containsExactly("alone");
+        });
   }
 
   private static void assertFailsToStart(ApplicationContextRunner runner, String text) {
@@ -135,6 +140,7 @@ class ConfigurationTest {
   }
 
   private static void locally(ApplicationContext context, Runnable work) {
-    new TransactionTemplate(context.getBean(PlatformTransactionManager.class)).executeWithoutResult(status -> work.run());
+    new TransactionTemplate(context.getBean(PlatformTransactionManager.class))
+        .executeWithoutResult(status -> work.run());
   }
 }

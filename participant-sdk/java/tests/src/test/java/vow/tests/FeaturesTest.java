@@ -73,7 +73,8 @@ class FeaturesTest extends ShopTest {
     assertThat(sagas.await(id, Duration.ofMillis(10)).state()).isEqualTo(Sagas.State.RUNNING);
     assertFails("cannot signal a saga inside a transaction", () -> swallow(() -> sagas.signal(id, "approve", null)));
 
-    assertThat(sagas.signalByKey("approval", saga.key(), "approve", new Approval("Ada"))).isEqualTo(Sagas.SignalResult.ACCEPTED);
+    assertThat(sagas.signalByKey("approval", saga.key(), "approve", new Approval("Ada")))
+        .isEqualTo(Sagas.SignalResult.ACCEPTED);
     assertThat(sagas.await(id, LONG).resultAs(Approval.class)).isEqualTo(new Approval("Ada"));
     assertThatThrownBy(() -> sagas.start(Saga.of("{\"steps\": 1}"))).hasMessageContaining("VOW-5036");
   }
@@ -84,9 +85,15 @@ class FeaturesTest extends ShopTest {
       items.saveAndFlush(new Item("refused"));
       throw new ResponseStatusException(HttpStatus.PAYMENT_REQUIRED);
     });
-    String definition = """
-        {"name": "trip", "steps": [{"name": "hotel", "http": %s, "compensate": %s}, {"name": "pay", "http": %s, "pivot": true}]}"""
-        .formatted(step(() -> items.save(new Item("booked"))), step(() -> items.save(new Item("cancelled"))), step(refuse));
+    String definition = "" "
+    {
+      "name" : "trip",
+               "steps"
+          : [{"name" : "hotel", "http" : % s, "compensate" : % s}, {"name" : "pay", "http" : % s, "pivot" : true}]
+    }
+    "" "
+        .formatted(
+            step(() -> items.save(new Item("booked"))), step(() -> items.save(new Item("cancelled"))), step(refuse));
     Saga saga = Saga.of(definition).withInput(Map.of("city", "Oslo"));
 
     rollBack(() -> vow.sagas().start(saga));
@@ -107,8 +114,13 @@ class FeaturesTest extends ShopTest {
     String saga = vow.sagas().start(Saga.of(APPROVAL).withLabel("order", port));
 
     String search = cluster.endpoints().split(",")[0] + "/v1/{kind}?label={label}";
-    Map.of("transactions", xid, "sagas", saga).forEach((kind, id) -> eventually(
-        () -> assertThat(http.build().get().uri(search, kind, "order=" + port).retrieve().body(String.class)).contains(id)));
+    Map.of("transactions", xid, "sagas", saga)
+        .forEach((kind, id)
+                     -> eventually(
+                         ()
+                             -> assertThat(
+                                 http.build().get().uri(search, kind, "order=" + port).retrieve().body(String.class))
+                                 .contains(id)));
   }
 
   @Test
@@ -117,10 +129,12 @@ class FeaturesTest extends ShopTest {
     swallow(() -> methods.brief(() -> dataSource.getConnection().commit()));
 
     var timers = meters.get("vow.transaction").tag("vow.name", "Methods.brief");
-    assertThat(timers.timers()).extracting(timer -> timer.getId().getTag("vow.outcome") + " " + timer.getId().getTag("error.type"))
+    assertThat(timers.timers())
+        .extracting(timer -> timer.getId().getTag("vow.outcome") + " " + timer.getId().getTag("error.type"))
         .contains("committed none", "rolled_back VOW-5004");
     assertThat(meters.get("hikaricp.connections").gauges()).hasSize(2);
-    assertThat(http.build().get().uri("http://127.0.0.1:" + port + "/actuator/health/vow").retrieve().body(String.class))
+    assertThat(
+        http.build().get().uri("http://127.0.0.1:" + port + "/actuator/health/vow").retrieve().body(String.class))
         .contains("UP");
   }
 

@@ -90,7 +90,8 @@ class LibrariesTest extends ShopTest {
       case JDBC_TEMPLATE -> insert(name);
       case MYBATIS -> mapper.insert(name);
       case JOOQ -> jooq.insertInto(table("item")).values(name, 0).execute();
-      case JOOQ_TRANSACTION -> jooq.transaction(inner -> inner.dsl().insertInto(table("item")).values(name, 0).execute());
+      case JOOQ_TRANSACTION ->
+        jooq.transaction(inner -> inner.dsl().insertInto(table("item")).values(name, 0).execute());
     }
   }
 }

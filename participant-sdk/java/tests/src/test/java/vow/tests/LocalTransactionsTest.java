@@ -17,8 +17,10 @@ import vow.Work;
 class LocalTransactionsTest extends ShopTest {
   @Test
   void keepsTheSettingsOfItsConnection() throws Exception {
-    String query = Servers.IS_POSTGRES ? "show lock_timeout" : "select concat(@@innodb_lock_wait_timeout, @@autocommit)";
-    methods.plain(() -> assertThat(jdbc.queryForObject(query, String.class)).isEqualTo(Servers.IS_POSTGRES ? "0" : "500"));
+    String query =
+        Servers.IS_POSTGRES ? "show lock_timeout" : "select concat(@@innodb_lock_wait_timeout, @@autocommit)";
+    methods.plain(
+        () -> assertThat(jdbc.queryForObject(query, String.class)).isEqualTo(Servers.IS_POSTGRES ? "0" : "500"));
   }
 
   @Test

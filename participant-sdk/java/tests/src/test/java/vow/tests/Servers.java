@@ -23,6 +23,7 @@ final class Servers {
   }
 
   private static URI variable(String name) {
-    return URI.create(Objects.requireNonNull(System.getenv(name), "run these tests with ./dev test --clients --filter java_sdk"));
+    return URI.create(
+        Objects.requireNonNull(System.getenv(name), "run these tests with ./dev test --clients --filter java_sdk"));
   }
 }

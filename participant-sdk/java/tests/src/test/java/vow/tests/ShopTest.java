@@ -25,7 +25,8 @@ import vow.Work;
 import vow.junit.VowCluster;
 
 /** The base of the tests of the running application. They assert on what other connections see in the databases. */
-@SpringBootTest(webEnvironment = SpringBootTest.WebEnvironment.RANDOM_PORT, properties = "management.tracing.enabled=true")
+@SpringBootTest(
+    webEnvironment = SpringBootTest.WebEnvironment.RANDOM_PORT, properties = "management.tracing.enabled=true")
 abstract class ShopTest {
   @RegisterExtension static VowCluster cluster = Servers.CLUSTER;
 
@@ -119,6 +120,10 @@ abstract class ShopTest {
   }
 
   static void eventually(Runnable assertion) {
-    await().atMost(Duration.ofSeconds(30)).pollDelay(Duration.ZERO).pollInterval(Duration.ofMillis(20)).untilAsserted(assertion::run);
+    await()
+        .atMost(Duration.ofSeconds(30))
+        .pollDelay(Duration.ZERO)
+        .pollInterval(Duration.ofMillis(20))
+        .untilAsserted(assertion::run);
   }
 }

@@ -405,10 +405,12 @@ class TransactionsTest extends ShopTest {
     }
     for (Connection connection : all) {
       assertThat(connection.getAutoCommit()).isTrue();
-      assertThat(templateOf(connection).queryForObject(settings, String.class)).isEqualTo(ORDERS.queryForObject(settings, String.class));
+      assertThat(templateOf(connection).queryForObject(settings, String.class))
+          .isEqualTo(ORDERS.queryForObject(settings, String.class));
       connection.close();
     }
-    eventually(() -> assertThat(Thread.getAllStackTraces().keySet()).noneMatch(thread -> thread.getName().startsWith("vow-")));
+    eventually(
+        () -> assertThat(Thread.getAllStackTraces().keySet()).noneMatch(thread -> thread.getName().startsWith("vow-")));
   }
 
   private Work.Action<Exception> as(Role role, Work.Action<Exception> work) {

@@ -42,7 +42,8 @@ record EntityManagerFactories(ListableBeanFactory beans, DataSources dataSources
 
   @Override
   public void afterSingletonsInstantiated() {
-    beans.getBeansOfType(JpaTransactionManager.class).forEach((name, manager) -> dataSources.rejectManager(name, manager.getDataSource()));
+    beans.getBeansOfType(JpaTransactionManager.class)
+        .forEach((name, manager) -> dataSources.rejectManager(name, manager.getDataSource()));
   }
 
   /**

@@ -24,8 +24,8 @@ import vow.VowException;
 import vow.internal.Errors;
 
 /**
- * Makes the requests of a Feign client a part of the caller's transaction. Spring Cloud OpenFeign finds this bean; add it
- * to a {@code Feign.Builder} yourself. A circuit breaker may send a request from another thread, or not at all.
+ * Makes the requests of a Feign client a part of the caller's transaction. Spring Cloud OpenFeign finds this bean; add
+ * it to a {@code Feign.Builder} yourself. A circuit breaker may send a request from another thread, or not at all.
  */
 public final class VowFeignCapability implements Capability {
   private final Vow vow;
@@ -113,7 +113,8 @@ public final class VowFeignCapability implements Capability {
   }
 
   private Response complete(Call call, Response response) throws IOException {
-    boolean isProblem = VowInterceptor.isProblem(response.status(), header(response, "Content-Type")) && response.body() != null;
+    boolean isProblem =
+        VowInterceptor.isProblem(response.status(), header(response, "Content-Type")) && response.body() != null;
     byte[] problem = isProblem ? Util.toByteArray(response.body().asInputStream()) : null;
     call.complete(response.status(), header(response, Call.BRANCHES_HEADER), problem);
 
@@ -132,7 +133,8 @@ public final class VowFeignCapability implements Capability {
     Map<String, Collection<String>> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
     headers.putAll(request.headers());
     added.forEach((name, value) -> headers.put(name, List.of(value)));
-    return Request.create(request.httpMethod(), request.url(), headers, request.body(), request.charset(), request.requestTemplate());
+    return Request.create(
+        request.httpMethod(), request.url(), headers, request.body(), request.charset(), request.requestTemplate());
   }
 
   private static String header(Response response, String name) {

@@ -48,7 +48,8 @@ final class VowFilter extends OncePerRequestFilter implements Ordered {
   @Override
   protected void doFilterInternal(HttpServletRequest request, HttpServletResponse response, FilterChain chain)
       throws ServletException, IOException {
-    var exchange = new ServletExchange(request, new BufferedResponse(response, vow, properties.maxBody().toBytes()), chain);
+    var exchange =
+        new ServletExchange(request, new BufferedResponse(response, vow, properties.maxBody().toBytes()), chain);
 
     // Without a resource, there is no row for a step, and its handler must be idempotent by itself.
     boolean isStep = exchange.isStep() && !properties.resources().isEmpty();
@@ -107,8 +108,9 @@ final class VowFilter extends OncePerRequestFilter implements Ordered {
 
     @Override
     public AsyncContext startAsync() {
-      VowException error = Errors.BAD_OPTIONS.with("cannot serve " + getRequestURI() + " asynchronously in a transaction",
-          "return the result itself; virtual threads make waiting cheap");
+      VowException error =
+          Errors.BAD_OPTIONS.with("cannot serve " + getRequestURI() + " asynchronously in a transaction",
+              "return the result itself; virtual threads make waiting cheap");
       throw vow.current().map(transaction -> transaction.fail(error)).orElse(error);
     }
 

@@ -21,8 +21,9 @@ import vow.VowException;
 import vow.spring.EscapeGuard;
 
 /**
- * Makes the requests of a {@code RestClient} or {@code RestTemplate} a part of the thread's transaction. The starter adds
- * this bean to the clients that are beans or come from Spring Boot's builders. Add it to any other client yourself.
+ * Makes the requests of a {@code RestClient} or {@code RestTemplate} a part of the thread's transaction. The starter
+ * adds this bean to the clients that are beans or come from Spring Boot's builders. Add it to any other client
+ * yourself.
  */
 public final class VowInterceptor implements ClientHttpRequestInterceptor {
   private final Vow vow;
@@ -89,7 +90,8 @@ public final class VowInterceptor implements ClientHttpRequestInterceptor {
   private static ClientHttpResponse complete(Call call, ClientHttpResponse response) throws IOException {
     int status = response.getStatusCode().value();
     HttpHeaders headers = response.getHeaders();
-    byte[] problem = isProblem(status, headers.getFirst(HttpHeaders.CONTENT_TYPE)) ? response.getBody().readAllBytes() : null;
+    byte[] problem =
+        isProblem(status, headers.getFirst(HttpHeaders.CONTENT_TYPE)) ? response.getBody().readAllBytes() : null;
 
     call.complete(status, headers.getFirst(Call.BRANCHES_HEADER), problem);
     return problem == null ? response : new ResponseWithBody(response, new ByteArrayInputStream(problem));

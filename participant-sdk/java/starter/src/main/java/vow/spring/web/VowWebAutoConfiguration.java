@@ -114,7 +114,8 @@ public class VowWebAutoConfiguration {
           if (bean instanceof WebClient.Builder builder) {
             builder.filters(filters -> filters.add(0, filter));
           }
-          return bean instanceof WebClient client ? client.mutate().filters(filters -> filters.add(0, filter)).build() : bean;
+          return bean instanceof WebClient client ? client.mutate().filters(filters -> filters.add(0, filter)).build()
+                                                  : bean;
         }
       };
     }
@@ -123,8 +124,9 @@ public class VowWebAutoConfiguration {
       return (request, next) -> {
         Transaction transaction = vow.get().current().orElse(null);
         if (transaction != null && transaction.includes(request.url())) {
-          throw transaction.fail(Errors.BAD_OPTIONS.with("cannot call " + request.url().getHost() + " with WebClient in a transaction",
-              "use RestClient; call a third party with Vow.withoutTransaction()"));
+          throw transaction.fail(
+              Errors.BAD_OPTIONS.with("cannot call " + request.url().getHost() + " with WebClient in a transaction",
+                  "use RestClient; call a third party with Vow.withoutTransaction()"));
         }
         return next.exchange(request);
       };
