@@ -6,6 +6,7 @@ import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.sql.SQLTimeoutException;
 import java.sql.Statement;
 import vow.database.Branch;
 import vow.database.Database;
@@ -136,9 +137,12 @@ final class ConnectionHandle implements InvocationHandler {
       return result;
     } catch (SQLException error) {
       owner.branches.onError(branch, error);
-      throw error;
+      throw branch.isCancelled() ? new SQLTimeoutException(error.getMessage(), error) : error;
     } finally {
       branch.setRunning(null);
+      if (branch.isCancelled()) { // On MySQL, a cancelled statement can succeed.
+        owner.fail(Errors.DEADLINE_PASSED.with(database.name(), "finish a statement"));
+      }
     }
   }
 

@@ -5,6 +5,7 @@ import static java.lang.System.Logger.Level.WARNING;
 import java.util.Map;
 import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.BooleanSupplier;
 import vow.internal.Errors;
 
 /** The attempts at one transaction. */
@@ -34,12 +35,7 @@ final class Retries {
         return span("vow.attempt", () -> runAttempt(work));
       } catch (Exception error) {
         firstXid = firstXid == null ? attempt.xid : firstXid;
-        boolean willRetry = number < options.attempts() && permitsRetry(error);
-        if (willRetry && attempt.obstacleToRetry != null) {
-          Vow.LOG.log(WARNING, "'" + options.name() + "' is not retried, because " + attempt.obstacleToRetry);
-          willRetry = false;
-        }
-
+        boolean willRetry = number < options.attempts() && permitsRetry(error) && !hasObstacle();
         if (attempt.isRegistered() && attempt.isRolledBack()) {
           attempt.awaitRollback(error, willRetry);
         }
@@ -90,6 +86,16 @@ final class Retries {
     VowException failure = attempt.failure();
     return attempt.isRolledBack() && !(thrown instanceof OutcomeUnknownException)
         && failure != null && failure.isRetryable() && !failure.code().equals(Errors.NO_COORDINATOR.code());
+  }
+
+  private boolean hasObstacle() {
+    for (Map.Entry<String, BooleanSupplier> obstacle : attempt.obstaclesToRetry.entrySet()) {
+      if (obstacle.getValue().getAsBoolean()) {
+        Vow.LOG.log(WARNING, "'" + options.name() + "' is not retried, because " + obstacle.getKey());
+        return true;
+      }
+    }
+    return false;
   }
 
   /** Returns false if the thread is interrupted. */

@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import vow.database.Branch;
 import vow.database.Database;
@@ -42,6 +43,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   final String path;
   final Branches branches;
   final Calls calls = new Calls(this);
+  final Map<String, BooleanSupplier> obstaclesToRetry = new LinkedHashMap<>();
   final List<Consumer<Outcome>> listeners = new ArrayList<>();
   final List<Synchronization> synchronizations = new CopyOnWriteArrayList<>();
 
@@ -49,7 +51,6 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   volatile Deadline deadline; // null for a local transaction without a timeout
   volatile boolean isRollbackOnly;
   Map<String, String> labels = Map.of();
-  String obstacleToRetry; // null if there is none
 
   private volatile State state = State.ACTIVE;
   private final AtomicReference<VowException> failure = new AtomicReference<>();
@@ -95,9 +96,9 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     labels = guarded(() -> Labels.validate(all));
   }
 
-  /** Makes this attempt the last one, because the work has changed objects that a rollback does not restore. */
-  public void preventRetry(String reason) {
-    obstacleToRetry = reason;
+  /** Makes this attempt the last one if the condition holds after it, because a rollback does not restore objects. */
+  public void preventRetryIf(BooleanSupplier condition, String reason) {
+    obstaclesToRetry.put(reason, condition);
   }
 
   /** Prevents the commit. */

@@ -26,6 +26,7 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   private final ReentrantLock releaseLock = new ReentrantLock();
   private boolean isReleased;
   private volatile Statement running; // the application's
+  private volatile boolean isCancelled;
 
   interface Action {
     void run() throws SQLException;
@@ -100,9 +101,14 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   public final boolean cancel() {
     Statement statement = running;
     if (statement != null) {
+      isCancelled = true;
       Timers.newThread("vow-cancel", () -> ignoringErrors(statement::cancel)).start();
     }
     return statement != null;
+  }
+
+  public final boolean isCancelled() {
+    return isCancelled;
   }
 
   /** Closes the socket, which rolls back unprepared work, and ends a statement that waits for the server. */
@@ -137,6 +143,11 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
 
   /** Returns the connection to the pool. */
   final void release() {
+    if (isCancelled) { // The cancellation may still arrive, and would hit the connection's next user.
+      discard();
+      return;
+    }
+
     try {
       restoreSettings();
       close();

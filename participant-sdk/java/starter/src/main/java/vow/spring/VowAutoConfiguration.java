@@ -24,8 +24,10 @@ import org.springframework.boot.ssl.SslBundles;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
 import org.springframework.context.annotation.Role;
+import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
 import org.springframework.dao.support.PersistenceExceptionTranslator;
+import org.springframework.transaction.interceptor.BeanFactoryTransactionAttributeSourceAdvisor;
 import org.springframework.util.function.SingletonSupplier;
 import vow.Vow;
 import vow.VowBuilder;
@@ -137,8 +139,10 @@ public class VowAutoConfiguration {
 
   @Bean
   @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-  static Advisor vowTransactionalAdvisor(ObjectProvider<Vow> vow, EscapeGuard guard) {
-    return new VowTransactionalAdvisor(lazily(vow), guard);
+  static Advisor vowTransactionalAdvisor(
+      ObjectProvider<Vow> vow, EscapeGuard guard, Optional<BeanFactoryTransactionAttributeSourceAdvisor> transactional) {
+    return new VowTransactionalAdvisor(
+        lazily(vow), guard, transactional.map(Ordered::getOrder).orElse(Ordered.LOWEST_PRECEDENCE));
   }
 
   private static Supplier<Vow> lazily(ObjectProvider<Vow> vow) {

@@ -3,8 +3,8 @@ package vow.spring;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.time.Duration;
-import java.util.Collection;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -16,8 +16,6 @@ import org.springframework.aop.support.StaticMethodMatcherPointcutAdvisor;
 import org.springframework.core.MethodClassKey;
 import org.springframework.core.Ordered;
 import org.springframework.core.annotation.AnnotatedElementUtils;
-import org.springframework.core.annotation.MergedAnnotations;
-import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 import org.springframework.http.ProblemDetail;
 import org.springframework.http.ResponseEntity;
 import org.springframework.util.ClassUtils;
@@ -35,13 +33,6 @@ import vow.Vow;
 final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
   private static final boolean HAS_WEB = Stream.of("org.springframework.http.ResponseEntity", "jakarta.servlet.Servlet")
       .allMatch(name -> ClassUtils.isPresent(name, VowTransactionalAdvisor.class.getClassLoader()));
-
-  private static final ClassValue<Boolean> IS_ENTITY = new ClassValue<>() {
-    @Override
-    protected Boolean computeValue(Class<?> type) {
-      return MergedAnnotations.from(type, SearchStrategy.SUPERCLASS).isPresent("jakarta.persistence.Entity");
-    }
-  };
 
   private final Supplier<Vow> vow;
   private final EscapeGuard guard;
@@ -70,11 +61,13 @@ final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
     }
   }
 
-  VowTransactionalAdvisor(Supplier<Vow> vow, EscapeGuard guard) {
+  VowTransactionalAdvisor(Supplier<Vow> vow, EscapeGuard guard, int transactionalOrder) {
     this.vow = vow;
     this.guard = guard;
     setAdvice((MethodInterceptor) this::invoke);
-    setOrder(Ordered.LOWEST_PRECEDENCE - 1); // Spring Retry has the same order, but is registered earlier.
+
+    // By default, Spring Retry has the same order, but is registered earlier.
+    setOrder(Math.max(transactionalOrder, Ordered.HIGHEST_PRECEDENCE + 1) - 1);
   }
 
   /** Returns the annotation of a method or of its class, or null. */
@@ -96,24 +89,20 @@ final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
     var key = new MethodClassKey(invocation.getMethod(), AopUtils.getTargetClass(invocation.getThis()));
     TransactionOptions options = optionsByMethod.computeIfAbsent(key, unused -> readOptions(invocation));
 
-    // An entity keeps the changes and the ID of a failed attempt.
     boolean isOutermost = vow.get().current().isEmpty();
-    boolean takesEntity =
-        isOutermost && Stream.of(invocation.getArguments()).anyMatch(VowTransactionalAdvisor::hasEntity);
-
     try {
-      return guard.deliberately(() -> vow.get().call(options, () -> {
-        if (takesEntity) {
-          vow.get().current().orElseThrow().preventRetry("an argument is an entity; pass its ID or its values instead");
-        }
-        return proceed(invocation);
-      }));
+      return guard.deliberately(() -> vow.get().call(options, () -> proceed(invocation, isOutermost)));
     } catch (FailedResult error) {
       return error.response;
     }
   }
 
-  private static Object proceed(MethodInvocation invocation) throws Exception {
+  private Object proceed(MethodInvocation invocation, boolean isOutermost) throws Exception {
+    if (isOutermost) { // An entity keeps the changes and the ID of a failed attempt.
+      vow.get().current().orElseThrow().preventRetryIf(() -> EntitySearch.findsEntity(invocation.getArguments()),
+          "an argument refers to an entity; pass its ID or its values instead");
+    }
+
     boolean hadErrorStatus = HAS_WEB && Responses.hasErrorStatus();
     Object result = null;
     try {
@@ -123,17 +112,17 @@ final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
       ReflectionUtils.rethrowException(error);
     }
 
-    if (HAS_WEB && (Responses.isError(result) || !hadErrorStatus && Responses.hasErrorStatus())) {
+    if (isFailure(result) || HAS_WEB && !hadErrorStatus && Responses.hasErrorStatus()) {
       throw new FailedResult(result);
     }
     return result;
   }
 
-  private static boolean hasEntity(Object value) {
-    if (value instanceof Collection<?> values) {
-      return values.stream().limit(1).anyMatch(VowTransactionalAdvisor::hasEntity);
+  private static boolean isFailure(Object result) {
+    if (result instanceof CompletableFuture<?> future && future.isDone()) {
+      return future.isCompletedExceptionally() || isFailure(future.join());
     }
-    return value != null && IS_ENTITY.get(value.getClass());
+    return HAS_WEB && Responses.isError(result);
   }
 
   private static TransactionOptions readOptions(MethodInvocation invocation) {

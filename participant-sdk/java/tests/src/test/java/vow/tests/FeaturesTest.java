@@ -25,6 +25,9 @@ class FeaturesTest extends ShopTest {
   private static final Duration LONG = Duration.ofSeconds(30);
   private static final String APPROVAL = """
       {"name": "approval", "steps": [{"name": "wait", "wait_for": "approve"}], "result": "$.steps.wait"}""";
+  private static final String TRIP = """
+      {"name": "trip", "steps": [{"name": "hotel", "http": %s, "compensate": %s},
+                                 {"name": "pay", "http": %s, "pivot": true}]}""";
 
   record Approval(String approver) {}
 
@@ -85,15 +88,8 @@ class FeaturesTest extends ShopTest {
       items.saveAndFlush(new Item("refused"));
       throw new ResponseStatusException(HttpStatus.PAYMENT_REQUIRED);
     });
-    String definition = "" "
-    {
-      "name" : "trip",
-               "steps"
-          : [{"name" : "hotel", "http" : % s, "compensate" : % s}, {"name" : "pay", "http" : % s, "pivot" : true}]
-    }
-    "" "
-        .formatted(
-            step(() -> items.save(new Item("booked"))), step(() -> items.save(new Item("cancelled"))), step(refuse));
+    String definition = TRIP.formatted(
+        step(() -> items.save(new Item("booked"))), step(() -> items.save(new Item("cancelled"))), step(refuse));
     Saga saga = Saga.of(definition).withInput(Map.of("city", "Oslo"));
 
     rollBack(() -> vow.sagas().start(saga));

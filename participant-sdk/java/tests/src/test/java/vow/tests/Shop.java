@@ -79,7 +79,7 @@ public class Shop {
     }
 
     @VowTransactional
-    public void taking(Item entity, Work.Action<Exception> body) throws Exception {
+    public void taking(Object argument, Work.Action<Exception> body) throws Exception {
       body.run();
     }
 

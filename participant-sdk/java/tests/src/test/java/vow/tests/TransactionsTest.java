@@ -23,7 +23,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.core.task.SimpleAsyncTaskExecutor;
-import org.springframework.dao.DataAccessException;
+import org.springframework.dao.QueryTimeoutException;
 import org.springframework.http.ProblemDetail;
 import org.springframework.http.ResponseEntity;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -194,6 +194,10 @@ class TransactionsTest extends ShopTest {
       insert("problem");
       return ProblemDetail.forStatus(402);
     });
+    methods.returning(() -> {
+      insert("future");
+      return CompletableFuture.failedFuture(new Declined());
+    });
     swallow(() -> call(() -> methods.distributed(() -> {
       insert("status");
       ((ServletRequestAttributes) RequestContextHolder.currentRequestAttributes()).getResponse().setStatus(402);
@@ -297,9 +301,25 @@ class TransactionsTest extends ShopTest {
 
     assertTimeout(Duration.ofSeconds(30), () -> {
       assertThatThrownBy(() -> methods.brief(slow)).hasMessageContaining("VOW-5006");
-      assertThatThrownBy(() -> methods.plainAndBrief(slow)).isInstanceOf(DataAccessException.class);
+      assertThatThrownBy(() -> methods.plainAndBrief(slow)).isInstanceOf(QueryTimeoutException.class);
       ORDERS.update("insert into item values ('lamp', 1)");
     });
+  }
+
+  @Test
+  void connectionWithACancelledStatementIsNotReused() {
+    String session = Servers.IS_POSTGRES ? "select pg_backend_pid()" : "select connection_id()";
+    var cancelled = new AtomicInteger();
+
+    // On MySQL, this statement succeeds when it is cancelled.
+    swallow(() -> methods.plainAndBrief(() -> {
+      insert("lamp");
+      cancelled.set(jdbc.queryForObject(session, Integer.class));
+      jdbc.queryForList(Servers.IS_POSTGRES ? "select pg_sleep(60)" : "select sleep(60)");
+    }));
+
+    assertThat(committed()).isEmpty();
+    assertThat(jdbc.queryForObject(session, Integer.class)).isNotEqualTo(cancelled.get());
   }
 
   @Test
@@ -324,14 +344,13 @@ class TransactionsTest extends ShopTest {
       return ResponseEntity.status(attempts.incrementAndGet() % 2 == 1 ? 503 : 200).build();
     }));
 
-    swallow(() -> methods.taking(new Item("new"), failOnce));
+    record Change(List<Item> items) {}
+    swallow(() -> methods.taking(new Change(List.of(new Item("new"))), failOnce));
+
     attempts.set(0);
     swallow(() -> call(() -> {
-      Item lamp = entities.find(Item.class, "lamp"); // in the session of Open Session in View
-      methods.distributed(() -> {
-        lamp.quantity++;
-        failOnce.run();
-      });
+      entities.getReference(Item.class, "lamp"); // in the session of Open Session in View
+      methods.distributed(failOnce);
     }));
 
     assertThat(committedStock()).isEmpty();

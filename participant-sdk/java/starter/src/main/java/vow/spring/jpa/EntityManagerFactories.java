@@ -3,7 +3,7 @@ package vow.spring.jpa;
 import jakarta.persistence.EntityManagerFactory;
 import jakarta.transaction.TransactionManager;
 import jakarta.transaction.UserTransaction;
-import org.hibernate.Session;
+import org.hibernate.engine.spi.SessionImplementor;
 import org.hibernate.engine.transaction.jta.platform.internal.AbstractJtaPlatform;
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.SmartInitializingSingleton;
@@ -12,6 +12,7 @@ import org.springframework.orm.jpa.EntityManagerFactoryUtils;
 import org.springframework.orm.jpa.JpaTransactionManager;
 import org.springframework.orm.jpa.LocalContainerEntityManagerFactoryBean;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.util.CollectionUtils;
 import vow.JtaManager;
 import vow.Transaction;
 import vow.Vow;
@@ -56,10 +57,9 @@ record EntityManagerFactories(ListableBeanFactory beans, DataSources dataSources
     }
 
     // A rollback detaches these entities, so another attempt would change them in vain.
-    Session session = EntityManagerFactoryUtils.getTransactionalEntityManager(factory).unwrap(Session.class);
-    if (session.getStatistics().getEntityCount() > 0) {
-      transaction.preventRetry("the request has loaded entities before it; load them inside the transactional method");
-    }
+    var session = EntityManagerFactoryUtils.getTransactionalEntityManager(factory).unwrap(SessionImplementor.class);
+    boolean hasEntities = !CollectionUtils.isEmpty(session.getPersistenceContextInternal().getEntityHoldersByKey());
+    transaction.preventRetryIf(() -> hasEntities, "the request has loaded entities before it; load them inside it");
   }
 
   private static final class Platform extends AbstractJtaPlatform {
