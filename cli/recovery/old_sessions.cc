@@ -25,7 +25,7 @@ BusySessions list_postgres_sessions(ParticipantDatabase& database) {
        where a.datname = current_database() and a.pid <> pg_backend_pid() and a.usename is not null
          and (coalesce(a.state, 'disabled') = 'disabled' or a.query ~* 'commit\s+prepared' or a.pid in (
               select pid from pg_catalog.pg_locks
-               where relation = to_regclass('vow_branch') and mode = 'RowExclusiveLock')))");
+               where relation = to_regclass('vow_branch')::oid and mode = 'RowExclusiveLock')))");
 
   BusySessions sessions;
   for (const auto& row : found.rows) {

@@ -24,6 +24,7 @@ run_client_suites() { # ARGUMENT...
 # Returns whether a test in `selected_tests` matches, so that a filtered run builds only the programs that it needs.
 selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
 selects_sdk() { selects "^(mixed|messages)\.|^conformance\.[a-z_.]+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
+selects_java_program() { selects '^conformance\.stateless\.[a-z_]+\.\w+Java\.'; }
 selects_guide() { selects "^guide\.examples_test\.$1\."; } # LANGUAGE
 selects_kafka() { [ "$1" != quick ] && selects '^messages\.kafka_test\.'; } # TEST_PRESET
 
@@ -66,7 +67,7 @@ test_clients() { # dev|quick|release FILTER
   # Install first, so that sudo does not prompt after a long build.
   if selects_sdk Python || selects '^python_sdk\.'; then need_packages_of python; fi
   if selects_sdk Go || selects '^go_sdk\.'; then need_packages_of go; fi
-  if selects '^(seata|mixed|java_sdk)\.' || selects_sdk Java || selects_guide Java || selects_kafka "$1"; then need_packages_of java; fi
+  if selects '^(seata|mixed|java_sdk)\.' || selects_java_program || selects_guide Java || selects_kafka "$1"; then need_packages_of java; fi
   if [ "$1" != quick ] && selects '^agents\.binlog_test\.OnlineSchemaChange\.'; then need_packages_of schema_change; fi
   if selects_guide Python; then need_python_sdk test; fi
   if selects_guide Go; then need_go; fi
@@ -75,7 +76,7 @@ test_clients() { # dev|quick|release FILTER
   if selects '^(conformance|mixed|messages|\w+_sdk)\.'; then build_sdk_programs "$build_preset" "$1" || return 0; fi
   if selects_guide Java; then
     required_step "build the Java SDK" build_java_programs vow-conformance vow-tests || return 0
-  elif selects_sdk Java; then
+  elif selects_java_program; then
     required_step "build the Java SDK" build_java_programs vow-conformance || return 0
   fi
   if selects '^(agents|java_sdk)\.'; then need_mysql; fi

@@ -30,8 +30,9 @@ std::unique_ptr<pqxx::connection> connect_to_postgres(const DatabaseUrl& url) {
 
 // A physical standby needs no such check, because it is read-only.
 bool is_postgres_replica(const sql::RunFunction& run) {
-  const sql::query_result subscribed = run(
-      "select 1 from pg_catalog.pg_subscription_rel where srrelid = pg_catalog.to_regclass('vow_branch')");
+  const sql::query_result subscribed =
+      run("select 1 from pg_catalog.pg_subscription_rel where srrelid = "
+          "pg_catalog.to_regclass('vow_branch')::oid");
   return !subscribed.rows.empty();
 }
 

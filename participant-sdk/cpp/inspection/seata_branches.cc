@@ -47,7 +47,8 @@ std::vector<PreparedBranch> prepared_xa_branches(sql::connection& connection, Da
 bool has_seata_table(sql::connection& connection, DatabaseUrl::Kind kind, const SeataTable& table) {
   const std::string source =
       kind == DatabaseUrl::Kind::postgres
-          ? fmt::format("pg_catalog.pg_attribute where attrelid = to_regclass('{}') and attname", table.name)
+          ? fmt::format("pg_catalog.pg_attribute where attrelid = to_regclass('{}')::oid and attname",
+                        table.name)
           : fmt::format(
                 "information_schema.columns where table_schema = database() "
                 "and table_name = '{}' and column_name",

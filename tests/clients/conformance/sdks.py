@@ -50,7 +50,7 @@ JVM_FLAGS = ("-Xms256m", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=
              "-XX:-BytecodeVerificationRemote")
 JAVA_BANK = os.environ.get("VOW_JAVA_BANK", ROOT / "build/java/vow-conformance")
 JAVA = Sdk("Java", ("java", *JVM_FLAGS, "-cp", f"{JAVA_BANK}/*:{JAVA_BANK}/dependency/*", "vow.conformance.Bank"),
-           is_stateless=True)
+           is_stateless=True, quick_databases=("postgres",))
 
 # These run only the scenarios in stateless/.
 STATELESS_SDKS = (

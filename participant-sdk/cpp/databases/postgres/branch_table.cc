@@ -44,7 +44,7 @@ void commit(Session& conn, const preparation& id, bool has_written) {
 std::string find_schema(Session& conn, std::string_view name) {
   const auto found = conn.run(fmt::format(
       "select nspname from pg_catalog.pg_class t join pg_catalog.pg_namespace n on n.oid = relnamespace "
-      "where t.oid = to_regclass('{}')",
+      "where t.oid = to_regclass('{}')::oid",
       name));
   return found.rows.empty() ? std::string() : sql::text(found.rows[0].at(0));
 }
@@ -83,7 +83,7 @@ std::string RecordStore::create(const sql::TableSchema& schema) {
 // A request that has not been granted counts too, because later statements queue behind it.
 bool RecordStore::is_locked(const sql::TableSchema& schema) {
   const std::string query = fmt::format(
-      "select 1 from pg_catalog.pg_locks where relation = to_regclass('{}') "
+      "select 1 from pg_catalog.pg_locks where relation = to_regclass('{}')::oid "
       "and database = (select oid from pg_catalog.pg_database where datname = current_database()) "
       "and mode in ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')",
       schema.name);
@@ -99,7 +99,7 @@ void RecordStore::detect_table() {
   const sql::query_result found = server_.read("looking up the table vow_branch", R"(
       select quote_ident(nspname) || '.vow_branch' from pg_catalog.pg_class t
         join pg_catalog.pg_namespace n on n.oid = relnamespace
-       where t.oid = to_regclass('vow_branch') and has_table_privilege(t.oid, 'select')
+       where t.oid = to_regclass('vow_branch')::oid and has_table_privilege(t.oid, 'select')
          and has_table_privilege(t.oid, 'insert') and has_table_privilege(t.oid, 'update')
          and has_table_privilege(t.oid, 'delete'))");
   const std::lock_guard lock(mutex_);

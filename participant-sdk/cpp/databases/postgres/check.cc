@@ -206,7 +206,7 @@ void check_own_table(sql::connection& conn, const sql::TableSchema& schema, std:
   table.schema = &schema;
   table.statement = schema.postgres;
 
-  const std::string oid = sql::substitute("to_regclass('{}')", schema.name);
+  const std::string oid = sql::substitute("to_regclass('{}')::oid", schema.name);
   const auto privileges =
       conn.run("select " + oid +
                " is not null, coalesce(has_schema_privilege(current_schema(), 'create'), false), " +

@@ -78,7 +78,11 @@ std::unique_ptr<branch> Server::begin(const begin_request& request) {
 
   Lease conn = connections_.acquire_for_branch(request.cancellation);
   begin_transaction(conn, request);
-  return std::make_unique<XaBranch>(*this, request, std::move(conn));
+  try {
+    return std::make_unique<XaBranch>(*this, request, std::move(conn));
+  } catch (const sql::failure& cause) {
+    throw failures::begin_failed.retryable_if(is_retryable(cause.info()))(request.id, cause.what());
+  }
 }
 
 void Server::begin_transaction(Lease& conn, const begin_request& request) {

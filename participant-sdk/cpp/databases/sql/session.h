@@ -43,7 +43,14 @@ class Session {
   void clear_deadline();
 
   // Returns the application's handle, valid until end_work().
-  [[nodiscard]] void* begin_work() { return connection_->begin_work(); }
+  // Throws a failure, because the driver may notice here that the connection is lost.
+  [[nodiscard]] void* begin_work() {
+    try {
+      return connection_->begin_work();
+    } catch (const std::exception& cause) {
+      throw failure(describe_error(cause));
+    }
+  }
   void end_work() { connection_->end_work(); }
   // Returns the database error behind an exception thrown by run() or by the application's work.
   [[nodiscard]] error_info describe_error(const std::exception& cause) const;

@@ -73,7 +73,7 @@ var postgresText = Statements{
 	Arg2:       "$2",
 	HexPayload: "encode(payload, 'hex')",
 	FindTable: `select relnamespace::regnamespace || '.' || relname
-		from pg_catalog.pg_class where oid = to_regclass('%s')`,
+		from pg_catalog.pg_class where oid = to_regclass('%s')::oid`,
 	CreateTable: map[string][]string{
 		"vow_branch": {lockCreation + `
 			create table if not exists vow_branch (xid text collate "C" not null, branch text not null,

@@ -14,7 +14,7 @@ namespace vow::postgres {
 namespace {
 
 // A connection that waits for an advisory lock before each PREPARE.
-class GatedConnection final : public sql::connection {
+class GatedConnection : public sql::connection {
  public:
   explicit GatedConnection(std::unique_ptr<sql::connection> inner) : inner_(std::move(inner)) {}
   sql::query_result run(const std::string& sql) override { return inner_->run(sql); }
@@ -34,6 +34,16 @@ class GatedConnection final : public sql::connection {
 
  private:
   const std::unique_ptr<sql::connection> inner_;
+};
+
+// A connection that is lost between its BEGIN and the application's work.
+class BreakingConnection final : public GatedConnection {
+ public:
+  using GatedConnection::GatedConnection;
+  void* begin_work() override {
+    ::shutdown(socket(), SHUT_RDWR);
+    return GatedConnection::begin_work();
+  }
 };
 
 class DoubtOnPostgres : public OnPostgres {
@@ -117,6 +127,19 @@ class DoubtOnPostgres : public OnPostgres {
   std::string backend_;
   int socket_ = -1;
 };
+
+TEST_F(DoubtOnPostgres, ConnectionThatIsLostAfterTheBeginIsRetryable) {
+  adapter_ = std::make_unique<Server>(
+      [connect = connecting()] { return std::make_unique<BreakingConnection>(connect()); }, options{});
+
+  // Later versions of libpqxx notice the loss only at the first statement.
+  try {
+    EXPECT_TRUE(fails_transiently(*begin(some_preparation), "select 1"));
+  } catch (const error& cause) {
+    EXPECT_EQ(cause.code(), "VOW-5249");
+    EXPECT_TRUE(cause.retryable());
+  }
+}
 
 TEST_F(DoubtOnPostgres, ConnectionLostAfterPrepare) {
   use_gate_after();

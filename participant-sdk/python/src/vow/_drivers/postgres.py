@@ -282,7 +282,7 @@ class PostgresLink(Link[C]):
         return fail("postgres.local_transaction_failed", error, branch=branch, retryable=self._is_retryable(error))
 
     def find_table(self, name: str) -> str | None:
-        sql = f"select relnamespace::regnamespace::text from pg_catalog.pg_class where oid = to_regclass('{name}')"
+        sql = f"select relnamespace::regnamespace::text from pg_catalog.pg_class where oid = to_regclass('{name}')::oid"
         return next((f"{schema}.{name}" for (schema,) in self.query(sql)), None)
 
     def create_table(self, name: str) -> None:

@@ -11,7 +11,9 @@ import java.io.IOException;
 import java.sql.Connection;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -422,12 +424,14 @@ class TransactionsTest extends ShopTest {
     while (all.size() < dataSource.getMaximumPoolSize()) {
       all.add(dataSource.getConnection());
     }
+
+    Set<String> found = new HashSet<>();
     for (Connection connection : all) {
-      assertThat(connection.getAutoCommit()).isTrue();
-      assertThat(templateOf(connection).queryForObject(settings, String.class))
-          .isEqualTo(ORDERS.queryForObject(settings, String.class));
+      found.add(templateOf(connection).queryForObject(settings, String.class) + connection.getAutoCommit());
       connection.close();
     }
+    assertThat(found).containsExactly(ORDERS.queryForObject(settings, String.class) + true);
+
     eventually(
         () -> assertThat(Thread.getAllStackTraces().keySet()).noneMatch(thread -> thread.getName().startsWith("vow-")));
   }
