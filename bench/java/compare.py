@@ -14,11 +14,13 @@ from agent import Agent
 from bench.rounds import alternate, medians, ratio
 from bench.seata.coordinators import start_coordinator
 from processes import ROOT
-from seata.service import JDBC_URLS, file_registry
+from seata.service import file_registry
 from servers import SERVICE, Cluster, Mysql, Postgres, Sandbox
 
 BUILD = ROOT / "build/java/vow-bench"
 SERVERS = {"postgres": Postgres, "mysql": Mysql}
+JDBC_URLS = {"postgres": "jdbc:postgresql://127.0.0.1:{}/{}?user={}",
+             "mysql": "jdbc:mysql://127.0.0.1:{}/{}?user={}&sslMode=DISABLED"}
 MANAGERS = ("bare", "vow", "atomikos", "seata")
 ACCOUNTS = 10_000
 HOT_ACCOUNTS = {"disjoint": 0, "hot": 8}
@@ -41,8 +43,7 @@ class Contender:
         if manager == "seata":
             properties |= self._start_seata(sandbox)
 
-        urls = [JDBC_URLS[server.name].format(address=f"127.0.0.1:{server.port}", database=database, user=SERVICE)
-                for database in self._databases.values()]
+        urls = [JDBC_URLS[server.name].format(server.port, database, SERVICE) for database in self._databases.values()]
         command = ["java", "-Xmx1g", "-XX:+UseParallelGC", *(f"-D{key}={value}" for key, value in properties.items()),
                    "-cp", f"{BUILD}/*:{BUILD}/dependency/*", "Transfers", *urls, threads, ACCOUNTS, sandbox.directory()]
 
@@ -107,7 +108,7 @@ def measure(database, options):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--seconds", type=float, default=3, help="duration of each run")
-    parser.add_argument("--warmup", type=float, default=60, help="duration of the unmeasured run for the JIT compilers")
+    parser.add_argument("--warmup", type=float, default=90, help="duration of the unmeasured run for the JIT compilers")
     parser.add_argument("--rounds", type=int, default=7, help="runs of each manager for each workload")
     parser.add_argument("--threads", type=int, default=16)
     parser.add_argument("--managers", default=",".join(MANAGERS), help="must include vow")
