@@ -55,6 +55,7 @@
     <dependency>
       <groupId>com.mysql</groupId>
       <artifactId>mysql-connector-j</artifactId>
+      <version>8.0.33</version> <!-- Seata's XA mode fails with version 9. -->
     </dependency>
   </dependencies>
 
