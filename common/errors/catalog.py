@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 FULL_SDKS = ("cpp", "python", "go")
-STATELESS_SDKS = ("java",)
+STATELESS_SDKS = ("java", "typescript")
 SDKS = (*FULL_SDKS, *STATELESS_SDKS)
 STATELESS = "stateless"  # in `sdks`, stands for all of STATELESS_SDKS
 DATABASES = ("postgres", "mysql", "sqlite")

@@ -9,7 +9,7 @@ from outputs import render
 
 ROOT = Path(__file__).resolve().parents[2]
 SOURCE_DIRECTORIES = ("agent", "cli", "common", "coordinator", "participant-sdk", "storage", "testkit", "thrift")
-SOURCE_SUFFIXES = (".h", ".cc", ".go", ".py", ".java", ".js", ".thrift")
+SOURCE_SUFFIXES = (".h", ".cc", ".go", ".py", ".java", ".js", ".ts", ".thrift")
 # The codes of verdicts, reasons and API errors derive from enums, with which catalog_test.cc compares them.
 ENUM_PREFIXES = ("VOW-2", "VOW-3")
 
@@ -24,8 +24,9 @@ def hand_written_sources(generated):
         for path in sorted((ROOT / directory).rglob("*")):
             name = path.relative_to(ROOT).as_posix()
             is_test = "/tests/" in name or "/src/test/" in name or name.endswith("_test.go")
+            is_npm_output = "/node_modules/" in name or "/typescript/dist/" in name or "/typescript/build/" in name
             is_catalog = name in generated or path.match("common/errors/*.py")
-            if path.suffix in SOURCE_SUFFIXES and not is_test and not is_catalog:
+            if path.suffix in SOURCE_SUFFIXES and not is_test and not is_npm_output and not is_catalog:
                 yield name
 
 

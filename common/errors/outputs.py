@@ -1,9 +1,10 @@
-"""Renders the catalog as C++, Go, Python, Java and Markdown. Each renderer yields the lines of one file.
+"""Renders the catalog as C++, Go, Python, Java, TypeScript and Markdown. Each renderer yields the lines of one file.
 
 Strings are never wrapped, so that a search finds them and the output depends on no formatter.
 """
 
 import json
+import re
 from itertools import groupby
 
 from catalog import DATABASES, PLACEHOLDER
@@ -244,6 +245,34 @@ def java(catalog):
     yield "    };\n  }\n}"
 
 
+def typescript_template(code, error_class, outcome, retryable, message, remedy):
+    message, remedy = (PLACEHOLDER.sub("{}", text) for text in (message, remedy))
+    details = comma_separated(["unknown"] * (message + remedy).count("{}"))
+    fields = comma_separated([quote(code), quote(error_class), quote(outcome), str(retryable).lower()])
+    return f"define<[{details}]>({fields},\n    {quote(message)},\n    {quote(remedy)})"
+
+
+def typescript(catalog):
+    yield f'// {NOTICE}\nimport {{ define }} from "./errors.js";\n'
+
+    yield "/** The errors that this SDK raises. */\nexport const errors = {"
+    for error in catalog.errors_of("typescript"):
+        name = re.sub(r"[._](.)", lambda match: match[1].upper(), error.id)
+        template = typescript_template(error.code, error.error_class, error.outcome, error.retryable,
+                                       error.message["typescript"], error.remedy["typescript"])
+        yield f"  {name}: {template},"
+    yield "};\n"
+
+    yield "/** Returns the error for an error number of MySQL. */"
+    yield "export function mysqlError(number: number) {"
+    for error in catalog.mysql_errors:
+        condition = f"if ([{comma_separated(error.numbers)}].includes(number)) " if error.numbers else ""
+        message = "{} failed: " + error.cause["typescript"] + " ({})"
+        template = typescript_template(error.code, "error", "rolled_back", error.retryable, message, error.remedy["typescript"])
+        yield f"  {condition}return {template};"
+    yield "}"
+
+
 def markdown(catalog):
     yield "# Errors\n"
     yield ("Error messages contain a code, which is never reused. `vow explain CODE` prints the entries of this page. "
@@ -277,6 +306,7 @@ def render(catalog):
         "participant-sdk/go/internal/errs/catalog.go": go(catalog),
         "participant-sdk/java/core/src/main/java/vow/internal/Errors.java": java(catalog),
         "participant-sdk/python/src/vow/_catalog.py": python(catalog),
+        "participant-sdk/typescript/src/catalog.ts": typescript(catalog),
     }
     for database in DATABASES:
         files[f"participant-sdk/cpp/databases/{database}/errors.h"] = cpp_database(catalog, database)

@@ -1,0 +1,358 @@
+import { errors } from "../catalog.js";
+import { outside } from "../context.js";
+import { VowError } from "../errors.js";
+import { type Deadline, ignore, Queue, settlesWithin } from "../time.js";
+import { clusterOf, deadlineOf, newPreparation, type Preparation, preparedName } from "../wire/names.js";
+import { type Dialect, isStricter, type Isolation } from "./statements.js";
+
+export const LOCK_TIMEOUT_MS = 2000;
+
+/** The result of one of the SDK's own statements. */
+export interface Result {
+  rows: (string | null)[][];
+  affectedRows: number;
+}
+
+/** A connection of the application's pool, as the integration with a driver provides it. */
+export interface Connection {
+  /** The driver's object, which runs the application's statements. */
+  readonly native: object;
+  /** Whether the driver has reported the loss of this connection. */
+  readonly isLost: boolean;
+
+  /** Runs the SDK's statements, and returns the result of the last. */
+  execute(...statements: string[]): Promise<Result>;
+  /** Requests the server to end the running statement. */
+  cancel(): void;
+  /** Returns the connection to its pool. */
+  release(): void;
+  /** Closes the socket. */
+  destroy(): void;
+}
+
+/** An enlisted pool. */
+export interface Database {
+  readonly name: string;
+  readonly dialect: Dialect;
+  /** The schema of Vow's tables with a dot, or nothing. */
+  readonly prefix: string;
+
+  connect(): Promise<Connection>;
+  newBranch(owner: Owner): Branch;
+}
+
+/** The transaction of a branch. */
+export interface Owner {
+  readonly path: string;
+  readonly deadline: Deadline;
+
+  /** Returns the xid for a database that needs it at the begin. A saga step has none. */
+  xidForBegin(): Promise<string | undefined>;
+  /** Receives a transient error of one of the application's statements. */
+  onTransientError(error: unknown, isLockTimeout: boolean): void;
+}
+
+/** The facts that hold for the life of a connection. */
+export interface Facts {
+  tableId: number;
+  setting: string | undefined;
+}
+
+const factsByConnection = new WeakMap<object, Facts>();
+
+/*
+ *   unused --run()--> active --prepare()--> prepared --takeVote()--> voted
+ *                       |                    |     \--onRolledBack()--/
+ *     commit(), rollBack(), abort()      rollBack()
+ *                       \---> finished <-----/
+ *
+ * Only an active branch has a connection. Only an agent finishes a branch that has voted.
+ */
+type State = "unused" | "active" | "prepared" | "voted" | "finished";
+
+/** A transaction's work in one database. Its statements run one at a time, on one connection. */
+export abstract class Branch {
+  readonly preparation: Preparation;
+  /** True if the branch has published a message before its transaction had an xid. */
+  hasMessagesWithoutXid = false;
+
+  protected xid: string | undefined;
+  protected isolation: Isolation | undefined;
+  protected facts: Facts = { tableId: 0, setting: undefined };
+
+  #state: State = "unused";
+  #isUsed = false;
+  #connection: Connection | undefined;
+  readonly #queue = new Queue();
+
+  /** The reason why the branch has finished before its transaction. */
+  #failure: VowError | undefined;
+  /** Ends the current wait for the pool or the server. */
+  #interrupt: (error: Error) => void = ignore;
+  #isRunningStatement = false;
+
+  constructor(
+    readonly database: Database,
+    protected readonly owner: Owner,
+  ) {
+    this.preparation = newPreparation(owner.path, database.name);
+  }
+
+  /** Whether any statement has been submitted. */
+  get isUsed(): boolean {
+    return this.#isUsed;
+  }
+
+  /** Whether the coordinator may count this branch's vote. */
+  get hasVoted(): boolean {
+    return this.#state === "voted";
+  }
+
+  /** Makes the branch begin at this level, or at least verifies that it has. */
+  requireIsolation(level: Isolation | undefined): void {
+    if (level === undefined) {
+      return;
+    }
+
+    const current = this.isolation ?? "read committed";
+    if (this.#isUsed && isStricter(level, current)) {
+      throw errors.isolationTooLate(level.toUpperCase(), this.database.name, current.toUpperCase());
+    }
+    if (!this.#isUsed && !isStricter(current, level)) {
+      this.isolation = level;
+    }
+  }
+
+  /** Runs a statement of the application. The first one begins the branch. Throws the driver's error. */
+  run<T>(sql: string, statement: (connection: Connection) => Promise<T>): Promise<T> {
+    this.#isUsed = true;
+    return this.#queue.run(async () => {
+      const connection = this.#connection ?? (await this.#begin());
+      try {
+        this.#isRunningStatement = true;
+        return await this.#await(() => statement(connection));
+      } catch (error) {
+        this.onError(error, sql, connection.isLost);
+        throw this.#failure ?? error;
+      } finally {
+        this.#isRunningStatement = false;
+      }
+    });
+  }
+
+  /** Runs statements of the SDK in the branch, as if they were the application's. */
+  execute(...statements: string[]): Promise<Result> {
+    return this.run("", (connection) => connection.execute(...statements));
+  }
+
+  /** Writes the marker, prepares the branch, and releases the connection. After a failure, it must not vote. */
+  prepare(xid: string): Promise<void> {
+    this.xid = xid;
+    return this.#queue.run(async () => {
+      this.#require("active", "prepare");
+      if (this.facts.tableId === 0) {
+        throw this.notRegistered();
+      }
+      await this.#end(this.prepareStatements(), (error) => this.prepareError(error));
+      this.#state = "prepared";
+    });
+  }
+
+  /** Commits without the coordinator, and releases the connection. */
+  commit(): Promise<void> {
+    return this.#queue.run(async () => {
+      this.#require("active", "commit");
+      await this.#end(this.commitStatements(), (error) =>
+        this.isInDoubt(error) ? errors.localCommitUnknown(this.database.name, error) : this.prepareError(error),
+      );
+    });
+  }
+
+  /** Returns the vote of the prepared branch. From now on, only the verdict rolled_back permits a rollback. */
+  takeVote(): object {
+    this.#state = "voted";
+    return {
+      ...this.preparation,
+      resource: this.database.name,
+      vote_kind: "prepared",
+      needs_instance: true,
+      table_id: this.facts.tableId,
+    };
+  }
+
+  /** Records that the coordinator will never commit this branch. */
+  onRolledBack(): void {
+    if (this.#state === "voted") {
+      this.#state = "prepared";
+    }
+  }
+
+  /** Rolls back the branch, after the statements that are still running, unless it has voted. It never fails. */
+  rollBack(): Promise<void> {
+    // A branch that still waits for the pool has nothing to roll back.
+    if (this.#state === "unused") {
+      this.abort(errors.transactionFinished(this.database.name));
+    }
+
+    return this.#queue.run(async () => {
+      if (this.#state === "active") {
+        await this.#await(() => this.sendRollback(this.#connection!)).then(
+          () => this.#release(),
+          () => this.#discard(),
+        );
+      } else if (this.#state === "prepared") {
+        this.#state = "finished";
+        await executeAside(this.database, this.rollbackPreparedStatement());
+      }
+    });
+  }
+
+  /** Closes the socket of an unprepared branch, which rolls back its work. All further statements fail with the error. */
+  abort(error: VowError): void {
+    if (this.#state !== "unused" && this.#state !== "active") {
+      return;
+    }
+
+    // The server would not notice the closed socket, and would keep the locks until the statement has ended.
+    if (this.#isRunningStatement) {
+      this.#connection?.cancel();
+    }
+    this.#failure = error;
+    this.#discard();
+    this.#interrupt(new Error(error.detail));
+  }
+
+  protected abstract readFacts(connection: Connection): Promise<Facts>;
+  protected abstract beginStatements(): string[];
+  protected abstract prepareStatements(): string[];
+  protected abstract commitStatements(): string[];
+  protected abstract sendRollback(connection: Connection): Promise<unknown>;
+  protected abstract rollbackPreparedStatement(): string;
+  /** Returns the statement that reverts the begin's changes to the connection, if there are any. */
+  protected abstract restoreStatement(): string | undefined;
+
+  /** Examines the failure of one of the application's statements. */
+  protected abstract onError(error: unknown, sql: string, isLost: boolean): void;
+  protected abstract beginError(error: unknown): VowError;
+  protected abstract prepareError(error: unknown): VowError;
+  /** Returns whether a prepare or a commit with this error may have taken effect. */
+  protected abstract isInDoubt(error: unknown): boolean;
+
+  protected get preparedName(): string {
+    return this.xid === undefined ? this.database.name : preparedName(this.xid, this.preparation);
+  }
+
+  protected async readTableId(connection: Connection): Promise<number> {
+    const { rows } = await connection.execute(
+      `select nonce from ${this.database.prefix}vow_branch where xid = '${"0".repeat(40)}' and branch = 'id' limit 1`,
+    );
+    return Number(rows[0]?.[0] ?? 0);
+  }
+
+  /** Returns the insert of the marker. It fails where no agent has registered the resource. */
+  protected insertMarker(nonce: string): string {
+    const { name, prefix } = this.database;
+    const xid = this.xid!;
+    const scope = `select scope from ${prefix}vow_resource where name = '${name}' and cluster_id = ${clusterOf(xid)} limit 1`;
+    const key = `(${scope}), ${deadlineOf(xid)}, '${xid}', '${this.preparation.branch}'`;
+    return `insert into ${prefix}vow_xa values (${key}, ${nonce}, 0)`;
+  }
+
+  protected notRegistered(): VowError {
+    return errors.resourceNotRegistered(this.preparedName, this.database.name, this.xid ? clusterOf(this.xid) : "");
+  }
+
+  async #begin(): Promise<Connection> {
+    this.#require("unused", "begin");
+    try {
+      // The request precedes the wait for the pool, so that an outage of the coordinator occupies no connection.
+      if (this.database.dialect === "mysql") {
+        this.xid = await this.owner.xidForBegin();
+      }
+
+      const connection = await this.#await(() => this.#connect());
+      this.facts = factsByConnection.get(connection.native) ?? (await this.#await(() => this.readFacts(connection)));
+      if (this.facts.tableId !== 0) {
+        factsByConnection.set(connection.native, this.facts); // Otherwise an agent may still create the row.
+      }
+
+      await this.#await(() => connection.execute(...this.beginStatements()));
+      return connection;
+    } catch (error) {
+      this.#failure ??= error instanceof VowError ? error : this.beginError(error);
+      this.#discard();
+      throw this.#failure;
+    }
+  }
+
+  async #connect(): Promise<Connection> {
+    const connection = await this.database.connect();
+    if (this.#state === "unused") {
+      this.#connection = connection;
+      this.#state = "active";
+    } else {
+      connection.release(); // The wait has been interrupted.
+    }
+    return connection;
+  }
+
+  /** Runs the statements that end the database's transaction. */
+  async #end(statements: string[], translate: (error: unknown) => VowError): Promise<void> {
+    try {
+      await this.#await(() => this.#connection!.execute(...statements));
+    } catch (error) {
+      this.#discard(); // The state of the session is unknown.
+      throw translate(error);
+    }
+    await this.#release();
+  }
+
+  async #release(): Promise<void> {
+    const restore = this.restoreStatement();
+    if (restore) {
+      await this.#await(() => this.#connection!.execute(restore)).catch(() => this.#discard());
+    }
+
+    const connection = this.#connection;
+    this.#connection = undefined;
+    this.#state = "finished";
+    outside(() => connection?.release());
+  }
+
+  #discard(): void {
+    const connection = this.#connection;
+    this.#connection = undefined;
+    this.#state = "finished";
+    outside(() => connection?.destroy());
+  }
+
+  /** Waits for the driver, which may never respond after abort() has closed its socket. */
+  #await<T>(action: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      if (this.#state === "finished") {
+        return reject(this.#failure ?? errors.transactionFinished(this.database.name));
+      }
+      this.#interrupt = reject;
+      outside(action).then(resolve, reject);
+    });
+  }
+
+  #require(state: State, action: string): void {
+    if (this.#state !== state) {
+      throw this.#failure ?? errors.transactionFinished(this.database.name);
+    }
+    if (this.owner.deadline.hasPassed) {
+      throw errors.deadlinePassed(this.database.name, action);
+    }
+  }
+}
+
+/** Runs a statement on any connection of the pool, and ignores its result. It waits for at most the lock timeout. */
+export async function executeAside(database: Database, sql: string): Promise<void> {
+  const execute = async () => {
+    const connection = await database.connect();
+    const hasResponded = await settlesWithin(LOCK_TIMEOUT_MS, connection.execute(sql));
+    return hasResponded ? connection.release() : connection.destroy();
+  };
+  await settlesWithin(LOCK_TIMEOUT_MS, outside(execute));
+}

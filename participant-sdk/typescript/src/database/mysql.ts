@@ -1,0 +1,126 @@
+import { errors, mysqlError } from "../catalog.js";
+import { describe, type VowError } from "../errors.js";
+import { ignore } from "../time.js";
+import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.js";
+
+const NO_SUCH_TABLE = 1146;
+const LOCK_WAIT_TIMEOUT = 1205;
+const CONNECTION_LOST = 2013;
+
+/** The session's own settings wait in user variables, which costs no round trip. */
+const SAVE_SETTINGS =
+  "@vow_autocommit = @@session.autocommit, " +
+  "@vow_row_lock_timeout = @@session.innodb_lock_wait_timeout, @vow_lock_timeout = @@session.lock_wait_timeout";
+const CHANGE_SETTINGS =
+  `SESSION autocommit = 0, SESSION innodb_lock_wait_timeout = ${LOCK_TIMEOUT_MS / 1000}, ` +
+  `SESSION lock_wait_timeout = ${LOCK_TIMEOUT_MS / 1000}, @vow_session = 1`;
+const RESTORE_SETTINGS =
+  "SET SESSION autocommit = @vow_autocommit, " +
+  "innodb_lock_wait_timeout = @vow_row_lock_timeout, lock_wait_timeout = @vow_lock_timeout, @vow_session = NULL";
+
+/** A branch on MySQL. Without an xid, it is the local transaction of a saga step. */
+export class MysqlBranch extends Branch {
+  protected async readFacts(connection: Connection): Promise<Facts> {
+    const { rows } = await connection.execute("SHOW SESSION VARIABLES LIKE 'xa_detach_on_prepare'");
+    const tableId = await this.readTableId(connection).catch((error: unknown) => {
+      return numberOf(error) === NO_SUCH_TABLE ? 0 : Promise.reject(error);
+    });
+
+    // If the pool's connections have no autocommit, the query has begun a transaction.
+    await connection.execute("COMMIT AND NO CHAIN NO RELEASE");
+    return { tableId, setting: rows[0]?.[1] ?? undefined };
+  }
+
+  protected beginStatements(): string[] {
+    if (this.xid && this.facts.setting !== "ON") {
+      throw errors.localOnly(
+        this.database.name,
+        "its server does not detach a prepared branch from its session",
+        "use MySQL 8.0.29 or later, with xa_detach_on_prepare",
+      );
+    }
+
+    // Without SESSION, the level applies to the next transaction only.
+    const level = (this.isolation ?? "read committed").toUpperCase().replace(" ", "-");
+    const settings = `SET ${SAVE_SETTINGS}, ${CHANGE_SETTINGS}, @@transaction_isolation = '${level}'`;
+    return this.xid ? [settings, `XA START ${this.#xa}`] : [settings];
+  }
+
+  protected prepareStatements(): string[] {
+    // A reset of the session clears the variable, so the marker cannot commit alone.
+    const marker = this.insertMarker(`${this.preparation.nonce} * @vow_session`);
+    return [marker, `XA END ${this.#xa}`, `XA PREPARE ${this.#xa}`];
+  }
+
+  protected commitStatements(): string[] {
+    return this.xid ? [`XA END ${this.#xa}`, `XA COMMIT ${this.#xa} ONE PHASE`] : ["COMMIT AND NO CHAIN NO RELEASE"];
+  }
+
+  protected async sendRollback(connection: Connection): Promise<unknown> {
+    if (!this.xid) {
+      return connection.execute("ROLLBACK AND NO CHAIN NO RELEASE");
+    }
+
+    await connection.execute(`XA END ${this.#xa}`).catch(ignore); // It fails after a deadlock.
+    return connection.execute(this.rollbackPreparedStatement());
+  }
+
+  protected rollbackPreparedStatement(): string {
+    return `XA ROLLBACK ${this.#xa}`;
+  }
+
+  protected restoreStatement(): string {
+    return RESTORE_SETTINGS;
+  }
+
+  protected onError(error: unknown, _sql: string, isLost: boolean): void {
+    // An error of the driver on an intact connection, as for an invalid parameter, is the application's own.
+    if ((isServerError(error) || isLost) && mysqlError(numberOf(error)).retryable) {
+      this.owner.onTransientError(error, numberOf(error) === LOCK_WAIT_TIMEOUT);
+    }
+  }
+
+  protected beginError(error: unknown): VowError {
+    return mysqlError(numberOf(error))(`beginning a branch on ${this.database.name}`, error);
+  }
+
+  protected prepareError(error: unknown): VowError {
+    const number = numberOf(error);
+    const message = describe(error);
+    const name = this.preparedName;
+
+    if (number === NO_SUCH_TABLE || (number === 1048 && message.includes("scope"))) {
+      return this.notRegistered();
+    }
+    if (number === 1062) {
+      return errors.duplicateBranch(this.preparation.branch);
+    }
+    if (number === 1399 && message.includes("ROLLBACK ONLY")) {
+      return mysqlError(1402)(`preparing ${name}`, error);
+    }
+    if (number === 1048 || number === 1397 || number === 1399) {
+      return errors.mysqlSessionLeftBranch("XA PREPARE", name, number, error);
+    }
+    if (this.isInDoubt(error)) {
+      return errors.mysqlPrepareInDoubt(name, error);
+    }
+    return mysqlError(number)(`preparing ${name}`, error);
+  }
+
+  protected isInDoubt(error: unknown): boolean {
+    return mysqlError(numberOf(error)).code === mysqlError(CONNECTION_LOST).code;
+  }
+
+  get #xa(): string {
+    return `'${this.preparedName}','',7761783`;
+  }
+}
+
+function isServerError(error: unknown): error is { errno: number } {
+  return typeof error === "object" && error !== null && "sqlState" in error && "errno" in error;
+}
+
+/** Returns the error number. Any error that does not come from the server counts as a lost connection. */
+function numberOf(error: unknown): number {
+  return isServerError(error) ? error.errno : CONNECTION_LOST;
+}

@@ -1,0 +1,144 @@
+import { errors } from "../catalog.js";
+import { describe, type VowError } from "../errors.js";
+import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.js";
+
+/** Fails if the application has swallowed an error, or has ended the transaction. */
+const NONCE = "pg_catalog.current_setting('vow.nonce')::bigint";
+
+const ABORTED = "25P02";
+const LOCK_NOT_AVAILABLE = "55P03";
+const TRANSIENT = /^(?:08|57P|40|55P03|25006)/;
+/** The SDK's own statements are retried after these errors too. */
+const RETRYABLE = /^(?:53|57|58)/;
+const IN_DOUBT = /^(?:08|57|40003)/;
+
+/** A branch on PostgreSQL. Its connection sends the SDK's statements in one round trip. */
+export class PostgresBranch extends Branch {
+  /** The application's latest error, which has aborted the transaction unless a savepoint has reverted it. */
+  #latestError: unknown;
+
+  protected async readFacts(connection: Connection): Promise<Facts> {
+    // A local commit needs neither the table nor the privilege.
+    const table = `pg_catalog.to_regclass('${this.database.prefix}vow_branch')::pg_catalog.oid`;
+    const { rows } = await connection.execute(
+      `select pg_catalog.current_setting('synchronous_commit'), pg_catalog.has_table_privilege(${table}, 'select')::text`,
+    );
+
+    const [durability, canRead] = rows[0]!;
+    return {
+      tableId: canRead === "true" ? await this.readTableId(connection) : 0,
+      setting: durability === "remote_apply" ? durability : "on",
+    };
+  }
+
+  protected beginStatements(): string[] {
+    return [
+      this.isolation ? `begin isolation level ${this.isolation}` : "begin",
+      `set local lock_timeout = ${LOCK_TIMEOUT_MS}`,
+      `set local vow.nonce = '${this.preparation.nonce}'`,
+    ];
+  }
+
+  protected prepareStatements(): string[] {
+    const outbox = `${this.database.prefix}vow_outbox`;
+    const addXid = `update ${outbox} set xid = '${this.xid}' where txid = pg_catalog.txid_current() and xid is null`;
+    return [
+      "set constraints all immediate",
+      "set local session authorization default",
+      "set local role to default",
+      ...(this.hasMessagesWithoutXid ? [addXid] : []),
+      this.insertMarker(NONCE),
+      ...this.#durably(`prepare transaction '${this.preparedName}'`),
+    ];
+  }
+
+  protected commitStatements(): string[] {
+    return ["set constraints all immediate", `select ${NONCE}`, ...this.#durably("commit")];
+  }
+
+  protected sendRollback(connection: Connection): Promise<unknown> {
+    return connection.execute("rollback");
+  }
+
+  protected rollbackPreparedStatement(): string {
+    return `rollback prepared '${this.preparedName}'`;
+  }
+
+  protected restoreStatement(): undefined {
+    return undefined;
+  }
+
+  protected onError(error: unknown, sql: string, isLost: boolean): void {
+    // An error of the driver on an intact connection, as for an invalid parameter, is the application's own.
+    const state = isServerError(error) || isLost ? stateOf(error) : "";
+    if (state !== ABORTED) {
+      this.#latestError = error;
+    }
+
+    const isLockTimeout = state === LOCK_NOT_AVAILABLE;
+    if (TRANSIENT.test(state) && !(isLockTimeout && /\bnowait\b/i.test(sql))) {
+      this.owner.onTransientError(error, isLockTimeout);
+    }
+  }
+
+  protected beginError(error: unknown): VowError {
+    return errors.postgresBeginFailed(this.preparation.branch, error).retryableIf(isRetryable(error));
+  }
+
+  protected prepareError(error: unknown): VowError {
+    const state = stateOf(error);
+    const message = describe(error);
+    const name = this.preparedName;
+
+    if (state === ABORTED && this.#latestError) {
+      return errors.commitPrevented(
+        this.database.name,
+        `the application has caught an error that aborted the transaction in PostgreSQL: ${describe(this.#latestError)}`,
+        "run a statement that may fail in your library's own transaction, which becomes a savepoint",
+      );
+    }
+    if ((state === "23502" && message.includes("scope")) || (state === "42P01" && message.includes("vow_"))) {
+      return this.notRegistered();
+    }
+    if (state === "23505" && message.includes("vow_xa")) {
+      return errors.duplicateBranch(this.preparation.branch);
+    }
+    if (state === "22P02" || (state === "42704" && message.includes("vow.nonce"))) {
+      return errors.postgresEndedByApplication(this.preparation.branch);
+    }
+    if (this.isInDoubt(error)) {
+      return errors.postgresPrepareInDoubt(name, error);
+    }
+    if (state === "55000" && !message.includes("session-level")) {
+      return errors.postgresPrepareDisabled(name);
+    }
+    if (state === "53200") {
+      return errors.postgresTooManyPrepared(name, error);
+    }
+    if (state === "55000" || state === "0A000") {
+      return errors.postgresCannotBePrepared(name, error, "remove the statement that the server names");
+    }
+    return errors.postgresPrepareFailed(name, error).retryableIf(isRetryable(error));
+  }
+
+  protected isInDoubt(error: unknown): boolean {
+    return IN_DOUBT.test(stateOf(error));
+  }
+
+  #durably(ending: string): string[] {
+    return [`set local synchronous_commit = ${this.facts.setting}`, "set local client_min_messages = warning", ending];
+  }
+}
+
+function isServerError(error: unknown): error is { code: string } {
+  return typeof error === "object" && error !== null && "severity" in error && "code" in error;
+}
+
+/** Returns the SQLSTATE. Any error that does not come from the server counts as a lost connection. */
+function stateOf(error: unknown): string {
+  return isServerError(error) ? error.code : "08006";
+}
+
+function isRetryable(error: unknown): boolean {
+  return TRANSIENT.test(stateOf(error)) || RETRYABLE.test(stateOf(error));
+}

@@ -1,0 +1,12 @@
+export { configure, type Settings, type Span, type Tracer } from "./client.js";
+export type { Isolation } from "./database/statements.js";
+export { type Outcome, OutcomeUnknownError, VowError } from "./errors.js";
+export { type CallInit, type FetchOptions, wrapFetch } from "./integrations/fetch.js";
+export { type EnlistOptions, exemptPool } from "./integrations/pools.js";
+export { type Message, once, publish } from "./messages.js";
+export { type SagaOptions, type SagaStatus, type SignalResult, signalSaga, startSaga, waitForSaga } from "./sagas.js";
+export { afterCommit, currentTransaction, waitForOutcome, withoutTransaction } from "./scope.js";
+export type * from "./transaction/api.js";
+export { transaction, type TransactionOptions } from "./transaction/initiator.js";
+export { Server, trustHeader } from "./transaction/serve.js";
+export type { Labels } from "./wire/names.js";

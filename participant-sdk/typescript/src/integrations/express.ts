@@ -1,0 +1,235 @@
+// The middleware for Express, and for any other framework that exposes the request and response of node:http.
+import { AsyncResource } from "node:async_hooks";
+import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
+
+import { errors } from "../catalog.js";
+import { warn } from "../client.js";
+import { outside, storage } from "../context.js";
+import { describe } from "../errors.js";
+import type { HandlerResult, IncomingRequest, ServeOptions, ServeResult } from "../transaction/api.js";
+import { Server } from "../transaction/serve.js";
+import { contextTransaction } from "../transaction/transaction.js";
+import { BRANCHES_HEADER } from "../wire/names.js";
+
+/** Marks a request that has passed the middleware, which an application may have installed twice. */
+const SEEN = Symbol.for("vow-sdk.seen");
+
+/**
+ * Returns a middleware that runs a request in its caller's transaction, or as a saga step. It sends the response only
+ * after the work has been prepared. Any other request passes through.
+ */
+export function middleware<Native extends IncomingMessage = IncomingMessage>(options: ServeOptions<Native>) {
+  const server = new Server(options);
+
+  return (native: Native, response: ServerResponse, next: (error?: unknown) => void): void => {
+    if (SEEN in native) {
+      return next();
+    }
+    Object.assign(native, { [SEEN]: true });
+
+    const request = toIncomingRequest(native);
+    if (!server.concerns(request)) {
+      rejectEarlyResponse(response);
+      return next();
+    }
+
+    const buffered = new BufferedResponse(response, server);
+    const handle = () => buffered.capture(() => runChain(native, next));
+    server
+      .serve(request, handle)
+      .then((result) => outside(() => buffered.send(result)))
+      .catch((error: unknown) => outside(() => buffered.sendFailure(error)));
+  };
+}
+
+function toIncomingRequest<Native extends IncomingMessage>(native: Native): IncomingRequest<Native> {
+  const { method = "GET", originalUrl, url = "" } = native as Native & { originalUrl?: string };
+  const path = (originalUrl ?? url).split("?", 1)[0]!;
+  return { method, path, native, header: (name) => native.headers[name]?.toString() };
+}
+
+function runChain(request: IncomingMessage, next: () => void): void {
+  // A body parser continues the chain from an event of the request, which has the context of the socket.
+  const transaction = contextTransaction()!;
+  const emit = request.emit.bind(request) as (...parameters: unknown[]) => boolean;
+  const emitInTransaction = AsyncResource.bind(emit);
+  request.emit = (...parameters: unknown[]) => (transaction.isActive ? emitInTransaction : emit)(...parameters);
+
+  next();
+}
+
+/** A response from inside `transaction()` would precede the commit, which can still fail. */
+function rejectEarlyResponse(response: ServerResponse): void {
+  const writeHead = response.writeHead.bind(response) as (status: number, ...rest: unknown[]) => ServerResponse;
+
+  response.writeHead = (status: number, ...rest: unknown[]) => {
+    const transaction = contextTransaction();
+    const remedy = "return a value or throw in the function, and respond after transaction() has finished";
+
+    if (transaction?.isActive && status >= 400) {
+      transaction.preventCommit(`it has responded with ${status}`, remedy);
+    } else if (transaction?.isActive) {
+      throw transaction.fail(errors.badOptions(`cannot respond inside the transaction '${transaction.name}'`, remedy));
+    }
+    return writeHead(status, ...rest);
+  };
+}
+
+/** Holds back a response. These frameworks have no hook before the sending, so it replaces the methods that send. */
+class BufferedResponse {
+  readonly #response: ServerResponse;
+  readonly #server: Pick<Server, "checkBodySize">;
+  /** The headers of earlier middleware, which a replacement keeps. */
+  readonly #initialHeaders: OutgoingHttpHeaders;
+
+  readonly #chunks: Buffer[] = [];
+  #bytes = 0;
+  /** The status at the time at which the headers would have been sent. */
+  #status: number | undefined;
+  #hasEnded = false;
+  #restore = () => {};
+
+  constructor(response: ServerResponse, server: Pick<Server, "checkBodySize">) {
+    this.#response = response;
+    this.#server = server;
+    this.#initialHeaders = response.getHeaders();
+  }
+
+  /** Calls the function, and waits until the response is complete. */
+  capture(runHandler: () => void): Promise<HandlerResult> {
+    const response = this.#response;
+    const transaction = contextTransaction();
+
+    return new Promise((resolve, reject) => {
+      const write = (chunk: unknown, ...rest: unknown[]) => {
+        try {
+          storage.run(transaction, () => this.#write(chunk, rest));
+        } catch (error) {
+          reject(error);
+        }
+        return true;
+      };
+
+      const end = (chunk: unknown, ...rest: unknown[]) => {
+        const callback = [chunk, ...rest].find((argument) => typeof argument === "function");
+        response.once("finish", (callback as (() => void) | undefined) ?? (() => {}));
+        write(chunk, rest[0] === callback ? undefined : rest[0]);
+
+        this.#hasEnded = true;
+        const branches = response.getHeader(BRANCHES_HEADER)?.toString();
+        resolve({ status: this.#status!, body: Buffer.concat(this.#chunks), branches });
+        return response;
+      };
+
+      this.#replace({
+        writeHead: { value: (status: number, ...rest: unknown[]) => this.#writeHead(status, rest), writable: true },
+        flushHeaders: { value: () => write(undefined), writable: true },
+        write: { value: write, writable: true },
+        end: { value: end, writable: true },
+        headersSent: { get: () => this.#status !== undefined },
+        writableEnded: { get: () => this.#hasEnded },
+      });
+
+      // After a disconnect, a framework may stop the handler without a response.
+      const onClose = () => reject(new Error("the caller has disconnected"));
+      response.once("close", onClose);
+      return response.destroyed ? onClose() : runHandler();
+    });
+  }
+
+  send(result: ServeResult): void {
+    const response = this.#response;
+    this.#restore();
+
+    if (result.kind === "replacement") {
+      response.getHeaderNames().forEach((name) => response.removeHeader(name));
+      this.#setHeaders({ ...this.#initialHeaders, ...result.headers, "content-length": result.body.length });
+      response.statusCode = result.status;
+      response.statusMessage = "";
+      response.end(result.body);
+      return;
+    }
+
+    response.removeHeader(BRANCHES_HEADER);
+    this.#setHeaders({ [BRANCHES_HEADER]: result.branches });
+    response.statusCode = this.#status!;
+    response.end(Buffer.concat(this.#chunks));
+  }
+
+  /** Responds after an error of the options' functions, or of the response itself. */
+  sendFailure(error: unknown): void {
+    this.#restore();
+    if (this.#response.destroyed) {
+      return;
+    }
+
+    warn(`a request in a transaction has failed: ${describe(error)}`, error);
+    if (this.#response.headersSent) {
+      this.#response.destroy();
+    } else {
+      this.send({ kind: "replacement", status: 500, headers: {}, body: Buffer.alloc(0) });
+    }
+  }
+
+  #writeHead(status: number, rest: unknown[]): ServerResponse {
+    if (this.#status !== undefined) {
+      throw Object.assign(new Error("Cannot write headers after they are sent"), { code: "ERR_HTTP_HEADERS_SENT" });
+    }
+    this.#status = this.#response.statusCode = status;
+
+    const headers = rest.find((argument) => typeof argument === "object") ?? {};
+    if (Array.isArray(headers)) {
+      const list = (Array.isArray(headers[0]) ? headers.flat() : headers) as string[];
+      list.forEach((name, index) => index % 2 === 0 && this.#response.appendHeader(name, list[index + 1]!));
+    } else {
+      this.#setHeaders(headers as OutgoingHttpHeaders);
+    }
+    return this.#response;
+  }
+
+  #write(chunk: unknown, [encoding, callback]: unknown[]): void {
+    // Later middleware may have wrapped writeHead(), to add its headers at the last moment.
+    if (this.#status === undefined) {
+      this.#response.writeHead(this.#response.statusCode);
+    }
+
+    if (!this.#hasEnded && (typeof chunk === "string" || ArrayBuffer.isView(chunk))) {
+      const bytes = Buffer.from(
+        chunk as string,
+        typeof encoding === "string" ? (encoding as BufferEncoding) : undefined,
+      );
+      this.#server.checkBodySize((this.#bytes += bytes.length));
+      this.#chunks.push(bytes);
+    }
+
+    const onWritten = [encoding, callback].find((argument) => typeof argument === "function");
+    if (onWritten) {
+      process.nextTick(onWritten as () => void);
+    }
+  }
+
+  #setHeaders(headers: OutgoingHttpHeaders): void {
+    for (const [name, value] of Object.entries(headers)) {
+      if (value !== undefined) {
+        this.#response.setHeader(name, value);
+      }
+    }
+  }
+
+  #replace(members: PropertyDescriptorMap): void {
+    const response = this.#response;
+    const originals = Object.keys(members).map(
+      (name) => [name, Object.getOwnPropertyDescriptor(response, name)] as const,
+    );
+    for (const [name, member] of Object.entries(members)) {
+      Object.defineProperty(response, name, { ...member, configurable: true });
+    }
+
+    this.#restore = () => {
+      for (const [name, original] of originals) {
+        Reflect.deleteProperty(response, name);
+        Object.defineProperties(response, original ? { [name]: original } : {});
+      }
+    };
+  }
+}

@@ -1,0 +1,173 @@
+import { subscribe } from "node:diagnostics_channel";
+import type { ClientRequest } from "node:http";
+
+import { errors } from "../catalog.js";
+import { rejectUnknownOptions, warn } from "../client.js";
+import { singleton } from "../context.js";
+import { ignore } from "../time.js";
+import { type BaseTransaction, contextTransaction } from "../transaction/transaction.js";
+import { BRANCHES_HEADER, PROBLEM_TYPE } from "../wire/names.js";
+
+const HOST = /^(\*\.)?([\w.-]+|\[[0-9a-f:.]+\])(?::([0-9]+))?$/;
+const MAX_WARNED_HOSTS = 100;
+
+export interface FetchOptions {
+  /** Headers for each call in a transaction, such as the secret for which the services trust this one. */
+  headers?: Record<string, string | undefined>;
+  /** The services that use Seata's client. Only a registered transaction can call them. */
+  seataHosts?: readonly string[];
+  /** The function to wrap. The default is the global `fetch`. */
+  fetch?: typeof fetch;
+}
+
+/** The options of `fetch`, and one more. */
+export interface CallInit extends RequestInit {
+  /** The 4xx statuses after which the transaction may still commit. */
+  expect?: readonly number[];
+}
+
+/** The hosts of all wrapped functions. */
+const participants = singleton("participants", () => new Set<string>());
+
+/**
+ * Returns a `fetch` that passes the current transaction on to the listed services, and rejects all others. An element is
+ * HOST, for any port, or HOST:PORT, and *.DOMAIN matches all subdomains. Outside a transaction, it is the plain `fetch`.
+ */
+export function wrapFetch(hosts: readonly string[], options: FetchOptions = {}) {
+  rejectUnknownOptions(options, "headers seataHosts fetch");
+  const { fetch: plainFetch = globalThis.fetch, headers: commonHeaders = {} } = options;
+
+  const ownHosts = parseHosts(hosts);
+  const seataHosts = parseHosts(options.seataHosts ?? []);
+  [...ownHosts, ...seataHosts].forEach((host) => participants.add(host));
+
+  const missing = Object.keys(commonHeaders).find((name) => !commonHeaders[name]);
+  if (missing) {
+    throw errors.badOptions(`the header ${missing} has no value`, "check the variable that holds it");
+  }
+
+  return async function call(input: string | URL | Request, init: CallInit = {}): Promise<Response> {
+    const transaction = contextTransaction();
+    if (!transaction) {
+      return plainFetch(input, init);
+    }
+
+    // A step may call anything, and passes its own key on to make that idempotent.
+    if (transaction.kind === "step") {
+      return plainFetch(input, init);
+    }
+
+    const original = typeof input === "object" && "url" in input ? input : undefined;
+    const url = new URL(original?.url ?? String(input));
+    const target = url.origin + url.pathname; // The query and the user information may be confidential.
+    const seata = isListed(seataHosts, url);
+    if (!seata && !isListed(ownHosts, url)) {
+      throw transaction.fail(errors.hostNotListed(target));
+    }
+
+    const { response } = await transaction.call({ target, expect: init.expect, seata }, async (context) => {
+      const headers = new Headers(init.headers ?? original?.headers);
+      for (const [name, value] of Object.entries({ ...commonHeaders, ...context })) {
+        headers.set(name, value!);
+      }
+
+      // Neither a redirect nor a framework's cache may supply the response.
+      const own = init.signal ?? original?.signal;
+      const signal = own ? AbortSignal.any([own, transaction.signal]) : transaction.signal;
+      return inspect(
+        await plainFetch(input, { ...init, headers, signal, redirect: "manual", cache: "no-store" } as RequestInit),
+      );
+    });
+    return response;
+  };
+}
+
+async function inspect(response: Response) {
+  const isProblem = !response.ok && response.headers.get("content-type")?.startsWith(PROBLEM_TYPE);
+  const problem = isProblem ? await response.clone().text() : undefined;
+
+  // The caller gets an error instead of such a response, and its unread body would occupy the connection.
+  if (!response.ok && (response.status < 400 || response.status >= 500)) {
+    response.body?.cancel().catch(ignore);
+  }
+  return { response, status: response.status, branches: response.headers.get(BRANCHES_HEADER), problem };
+}
+
+/** Returns the elements in the spelling of URL. */
+function parseHosts(hosts: readonly string[]): Set<string> {
+  if (!Array.isArray(hosts)) {
+    throw errors.badOptions("the hosts are not an array", 'write wrapFetch(["HOST:PORT"])');
+  }
+
+  return new Set(
+    hosts.map((element: string) => {
+      const [, wildcard = "", host, port] = HOST.exec(String(element).trim().toLowerCase()) ?? [];
+      if (!host || !element || !URL.canParse(`http://${host}`)) {
+        throw errors.badOptions(`invalid host '${element}'`, "write HOST, HOST:PORT or *.DOMAIN, and not a URL");
+      }
+      return wildcard + new URL(`http://${host}`).hostname + (port ? `:${port}` : "");
+    }),
+  );
+}
+
+function isListed(hosts: Set<string>, url: URL): boolean {
+  const port = url.port || (url.protocol === "https:" ? "443" : "80");
+  const labels = url.hostname.split(".");
+  const names = labels.map((_, index) => (index === 0 ? url.hostname : `*.${labels.slice(index).join(".")}`));
+  return names.some((name) => hosts.has(name) || hosts.has(`${name}:${port}`));
+}
+
+/**
+ * Watches for requests of other HTTP clients, which Node.js reports in the context of their caller. One to a listed
+ * service prevents the commit. Any other only earns a warning, because it may come from a logger or an exporter.
+ */
+function watchOtherClients(): void {
+  const warned = new Set<string>();
+  const check = (transaction: BaseTransaction, method: string, address: string): Error | undefined => {
+    const url = URL.canParse(address) ? new URL(address) : undefined;
+    if (!url || !transaction.isActive || transaction.kind === "step") {
+      return undefined;
+    }
+    if (isListed(participants, url)) {
+      return transaction.fail(errors.clientNotWrapped(url.origin));
+    }
+
+    if (method !== "GET" && method !== "HEAD" && !warned.has(url.host) && warned.size < MAX_WARNED_HOSTS) {
+      warned.add(url.host);
+      warn(
+        `'${transaction.name}' has sent a ${method} to ${url.origin}, which a rollback cannot revert and a retry repeats; ` +
+          "call a participant through wrapFetch(), and a third party in afterCommit() or withoutTransaction()",
+      );
+    }
+    return undefined;
+  };
+
+  // Such a request cannot be stopped, but the service rejects it with this invalid context.
+  subscribe("undici:request:create", (message) => {
+    const { request } = message as {
+      request: { method: string; origin: string; addHeader(name: string, value: string): void };
+    };
+    const transaction = contextTransaction();
+    if (transaction && check(transaction, request.method, String(request.origin))) {
+      request.addHeader("vow-context", "none");
+    }
+  });
+
+  // Only Node.js 22.12 and later have the first channel, which precedes the sending.
+  for (const channel of ["http.client.request.created", "http.client.request.start"]) {
+    subscribe(channel, (message) => {
+      const { request } = message as { request: ClientRequest };
+      const transaction = contextTransaction();
+      const error =
+        transaction && check(transaction, request.method, `${request.protocol}//${String(request.getHeader("host"))}`);
+      if (error) {
+        request.destroy(error);
+      }
+    });
+  }
+}
+
+singleton("watcher", () => {
+  watchOtherClients();
+  return true;
+});

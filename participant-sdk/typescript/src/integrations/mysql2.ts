@@ -1,0 +1,255 @@
+// Enlists pools of mysql2.
+import { EventEmitter } from "node:events";
+
+import mysql from "mysql2";
+import promises from "mysql2/promise";
+
+import { errors } from "../catalog.js";
+import { outside } from "../context.js";
+import { type Connection, type Database, executeAside, type Result } from "../database/branch.js";
+import { MysqlBranch } from "../database/mysql.js";
+import { Session } from "../transaction/session.js";
+import { contextTransaction } from "../transaction/transaction.js";
+import {
+  type Callback,
+  callBack,
+  corePool,
+  type EnlistOptions,
+  guardDriver,
+  register,
+  tablePrefix,
+  withoutContext,
+} from "./pools.js";
+
+type Method = "query" | "execute";
+type Query = string | { sql: string };
+
+/** The members of the driver's pool that the SDK uses or replaces. */
+interface Pool extends EventEmitter, Record<Method, (query: Query, ...rest: unknown[]) => unknown> {
+  config: { connectionConfig: object };
+  getConnection(callback: Callback): void;
+  releaseConnection(connection: object): void;
+  format(sql: string, values?: unknown): string;
+  escape(value: unknown): string;
+  escapeId(value: unknown): string;
+}
+
+/** The driver's classes that its type declarations lack. */
+const classes = { ...mysql, ...promises, Pool: (mysql as unknown as { Pool: unknown }).Pool } as unknown as {
+  Pool: { prototype: object };
+  PromisePoolConnection: new (connection: object, promise?: unknown) => object;
+};
+
+/** Keeps the settings of the application's pool from changing the SDK's statements and results. */
+const PLAIN_QUERY = { rowsAsArray: true, nestTables: false, namedPlaceholders: false, typeCast: true };
+
+/**
+ * Makes a pool of `mysql2` or `mysql2/promise` take part in transactions, and returns it. An agent must serve its database
+ * under this name. Outside a transaction, the pool is unchanged.
+ */
+export function enlistMysql<P extends mysql.Pool | promises.Pool>(
+  name: string,
+  given: P,
+  options: EnlistOptions = {},
+): P {
+  const prefix = tablePrefix(name, options);
+  const pool = corePool(given) as Pool;
+  if (!pool.config?.connectionConfig) {
+    throw errors.badOptions(`cannot enlist '${name}': that is not a pool of mysql2`, "create it with createPool()");
+  }
+
+  guardDriver(classes.Pool.prototype, ["getConnection"], "pool", "enlistMysql()");
+  guardDriver(mysql.Connection.prototype, ["query", "execute", "prepare"], "connection", "enlistMysql()");
+
+  const plainGetConnection = pool.getConnection.bind(pool);
+  const database: Database = {
+    name,
+    prefix,
+    dialect: "mysql",
+    connect: () => take(plainGetConnection, database),
+    newBranch: (owner) => new MysqlBranch(database, owner),
+  };
+  if (register(pool, database)) {
+    redirect(pool, database);
+  }
+  return given;
+}
+
+/** Makes the pool use sessions in a transaction. */
+function redirect(pool: Pool, database: Database): void {
+  const { getConnection, releaseConnection } = pool;
+  const newSession = async () => new SessionConnection(new Session(contextTransaction()!, database), pool);
+
+  pool.getConnection = (callback) =>
+    contextTransaction()
+      ? callBack(
+          newSession().then((session) => [session]),
+          callback,
+        )
+      : getConnection.call(pool, withoutContext(callback));
+
+  // This method may call getConnection() for another caller that is waiting.
+  pool.releaseConnection = (connection) =>
+    connection instanceof SessionConnection
+      ? connection.release()
+      : outside(() => releaseConnection.call(pool, connection));
+
+  for (const method of ["query", "execute"] as const) {
+    const plain = pool[method];
+    pool[method] = (query, ...rest) => {
+      const transaction = contextTransaction();
+      if (!transaction) {
+        return plain.call(pool, query, ...rest);
+      }
+
+      const [values, callback] = splitArguments(rest);
+      if (!callback) {
+        throw withoutCallback(new Session(transaction, database));
+      }
+      return callBack(
+        newSession().then((session) => session.run(method, query, values).finally(session.release)),
+        callback,
+      );
+    };
+  }
+}
+
+/** What the pool hands out in a transaction. */
+class SessionConnection extends EventEmitter {
+  readonly config: object;
+  readonly format: Pool["format"];
+  readonly escape: Pool["escape"];
+  readonly escapeId: Pool["escapeId"];
+  readonly #session: Session;
+
+  constructor(session: Session, pool: Pool) {
+    super();
+    this.#session = session;
+    this.config = pool.config.connectionConfig;
+    this.format = pool.format.bind(pool);
+    this.escape = pool.escape.bind(pool);
+    this.escapeId = pool.escapeId.bind(pool);
+  }
+
+  readonly release = (): void => this.#session.release(false);
+  readonly destroy = (): void => this.#session.release(true);
+
+  query(query: Query, ...rest: unknown[]): void {
+    this.#runWithCallback("query", query, rest);
+  }
+
+  execute(query: Query, ...rest: unknown[]): void {
+    this.#runWithCallback("execute", query, rest);
+  }
+
+  beginTransaction(callback: Callback): void {
+    this.query("START TRANSACTION", callback);
+  }
+
+  commit(callback: Callback): void {
+    this.query("COMMIT", callback);
+  }
+
+  rollback(callback: Callback): void {
+    this.query("ROLLBACK", callback);
+  }
+
+  ping(callback: Callback): void {
+    this.query("SELECT 1", callback);
+  }
+
+  prepare(): never {
+    throw this.#session.unsupported("prepare()", "use execute(), which prepares and caches the statement");
+  }
+
+  promise(implementation?: unknown): object {
+    return new classes.PromisePoolConnection(this, implementation);
+  }
+
+  /** Returns the rows and the fields. */
+  async run(method: Method, query: Query, values: unknown): Promise<unknown[]> {
+    const execute = ({ native }: Connection) => send(native, method, query, values);
+    const results = await this.#session.run(typeof query === "string" ? query : query.sql, values, execute);
+    return results ?? [{ fieldCount: 0, affectedRows: 0, insertId: 0, changedRows: 0, warningStatus: 0, info: "" }];
+  }
+
+  #runWithCallback(method: Method, query: Query, rest: unknown[]): void {
+    const [values, callback] = splitArguments(rest);
+    if (!callback) {
+      throw withoutCallback(this.#session);
+    }
+    callBack(this.run(method, query, values), callback);
+  }
+}
+
+/** The real connection of a branch. */
+class PoolConnection implements Connection {
+  isLost = false;
+
+  constructor(
+    readonly native: mysql.PoolConnection,
+    private readonly database: Database,
+  ) {
+    native.on("error", this.#onError);
+  }
+
+  async execute(...statements: string[]): Promise<Result> {
+    let result: unknown;
+    for (const sql of statements) {
+      [result] = await send(this.native, "query", { sql, ...PLAIN_QUERY }, undefined);
+    }
+
+    if (Array.isArray(result)) {
+      return {
+        rows: result.map((row: unknown[]) => row.map((value) => (value === null ? null : String(value)))),
+        affectedRows: 0,
+      };
+    }
+    return { rows: [], affectedRows: (result as mysql.ResultSetHeader).affectedRows };
+  }
+
+  cancel(): void {
+    void executeAside(this.database, `KILL QUERY ${this.native.threadId}`);
+  }
+
+  release(): void {
+    this.native.off("error", this.#onError);
+    this.native.release();
+  }
+
+  /** The driver's own method only half-closes the socket, which a frozen server would keep open. */
+  destroy(): void {
+    this.native.destroy();
+    (this.native as unknown as { stream: { destroy(): void } }).stream.destroy();
+  }
+
+  readonly #onError = () => {
+    this.isLost = true;
+  };
+}
+
+function take(getConnection: Pool["getConnection"], database: Database): Promise<Connection> {
+  return new Promise((resolve, reject) => {
+    getConnection((error, native) =>
+      error ? reject(error) : resolve(new PoolConnection(native as mysql.PoolConnection, database)),
+    );
+  });
+}
+
+function send(connection: object, method: Method, query: Query, values: unknown): Promise<unknown[]> {
+  return new Promise((resolve, reject) => {
+    const callback: Callback = (error, ...results) => (error ? reject(error) : resolve(results));
+    (connection as Pool)[method](query, ...(values === undefined ? [callback] : [values, callback]));
+  });
+}
+
+function splitArguments([first, second]: unknown[]): [values: unknown, callback: Callback | undefined] {
+  return typeof first === "function" ? [undefined, first as Callback] : [first, second as Callback | undefined];
+}
+
+function withoutCallback(session: Session): Error {
+  return session.unsupported(
+    "a stream, or a query without a callback,",
+    "use mysql2/promise, and read many rows in pages",
+  );
+}

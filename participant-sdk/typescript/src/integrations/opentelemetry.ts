@@ -1,0 +1,27 @@
+// Reports the SDK's spans to OpenTelemetry.
+import { context, isSpanContextValid, SpanStatusCode, trace } from "@opentelemetry/api";
+
+import type { Tracer } from "../client.js";
+
+/** Returns a tracer for `configure()`. OpenTelemetry's instrumentations of HTTP carry the trace between services. */
+export function openTelemetry(tracer = trace.getTracer("vow")): Tracer {
+  return {
+    start(name) {
+      const span = tracer.startSpan(name);
+      return {
+        activate: (action) => context.with(trace.setSpan(context.active(), span), action),
+        end(attributes) {
+          span.setAttributes(attributes);
+          span.setStatus({ code: attributes["error.type"] ? SpanStatusCode.ERROR : SpanStatusCode.UNSET });
+          span.end();
+        },
+      };
+    },
+
+    traceparent() {
+      const span = trace.getActiveSpan()?.spanContext();
+      const isValid = span && isSpanContextValid(span);
+      return isValid ? `00-${span.traceId}-${span.spanId}-${span.traceFlags.toString(16).padStart(2, "0")}` : undefined;
+    },
+  };
+}

@@ -1,0 +1,195 @@
+// Enlists pools of node-postgres.
+import { EventEmitter } from "node:events";
+import { connect } from "node:net";
+
+import pg from "pg";
+
+import { errors } from "../catalog.js";
+import type { Connection, Database, Result } from "../database/branch.js";
+import { PostgresBranch } from "../database/postgres.js";
+import { ignore } from "../time.js";
+import { Session } from "../transaction/session.js";
+import { contextTransaction } from "../transaction/transaction.js";
+import {
+  type Callback,
+  callBack,
+  type EnlistOptions,
+  guardDriver,
+  register,
+  tablePrefix,
+  withoutContext,
+} from "./pools.js";
+
+const CANCEL_REQUEST_CODE = 80877102;
+const CANCEL_TIMEOUT_MS = 2000;
+
+/** Keeps the application's type parsers from changing the SDK's results. */
+const AS_TEXT = { getTypeParser: () => (text: string) => text } as pg.CustomTypesConfig;
+
+/**
+ * Makes a pool take part in transactions, and returns it. An agent must serve its database under this name. Outside a
+ * transaction, the pool is unchanged.
+ */
+export function enlistPostgres<Pool extends pg.Pool>(name: string, pool: Pool, options: EnlistOptions = {}): Pool {
+  const prefix = tablePrefix(name, options);
+  const Client = (pool as { Client?: typeof pg.Client } | undefined)?.Client;
+  if (!Client) {
+    throw errors.badOptions(`cannot enlist '${name}': that is not a Pool of pg`, "replace a Client with a Pool");
+  }
+
+  // The application may have another copy of the driver than the one that this module has imported.
+  for (const prototype of [pg.Pool.prototype, Object.getPrototypeOf(pool) as object]) {
+    guardDriver(prototype, ["connect"], "pool", "enlistPostgres()");
+  }
+  guardDriver(Client.prototype, ["query"], "connection", "enlistPostgres()");
+
+  const plainConnect = pool.connect.bind(pool) as (callback?: Callback) => Promise<pg.PoolClient>;
+  const database: Database = {
+    name,
+    prefix,
+    dialect: "postgres",
+    connect: () => take(plainConnect),
+    newBranch: (owner) => new PostgresBranch(database, owner),
+  };
+  if (!register(pool, database)) {
+    return pool;
+  }
+
+  // The pool's query() takes its connection through this method too.
+  pool.connect = ((callback?: Callback) => {
+    const transaction = contextTransaction();
+    if (!transaction) {
+      return plainConnect(callback && withoutContext(callback));
+    }
+
+    const session = (async () => new SessionClient(new Session(transaction, database)))();
+    return callback
+      ? callBack(
+          session.then((client) => [client, client.release]),
+          callback,
+        )
+      : session;
+  }) as Pool["connect"];
+
+  rejectPlainPrisma(pool, name);
+  return pool;
+}
+
+/** What the pool hands out in a transaction. */
+class SessionClient extends EventEmitter {
+  readonly escapeIdentifier = pg.Client.prototype.escapeIdentifier;
+  readonly escapeLiteral = pg.Client.prototype.escapeLiteral;
+  readonly #session: Session;
+
+  constructor(session: Session) {
+    super();
+    this.#session = session;
+  }
+
+  readonly release = (error?: unknown): void => this.#session.release(Boolean(error));
+
+  query(config: string | (pg.QueryConfig & { callback?: Callback }), ...rest: unknown[]): Promise<unknown> | void {
+    const { callback: ownCallback, ...query } =
+      typeof config === "string" ? { text: config, callback: undefined } : config;
+    if (typeof (config as Partial<pg.Submittable>).submit === "function") {
+      throw this.#session.unsupported("a cursor, a stream or COPY", "read the rows in pages, or use DECLARE and FETCH");
+    }
+
+    const callback = (rest.find((argument) => typeof argument === "function") as Callback | undefined) ?? ownCallback;
+    const values = typeof rest[0] === "object" ? rest[0] : undefined;
+
+    // A template library may provide the text through a getter, which a copy lacks.
+    const complete =
+      typeof config === "string" ? query : { ...query, text: config.text, values: config.values, name: config.name };
+    const execute = ({ native }: Connection) => (native as pg.PoolClient).query(complete, values as unknown[]);
+    const result = this.#session
+      .run(complete.text, values ?? (complete as pg.QueryConfig).values, execute)
+      .then(
+        (real) =>
+          real ?? { command: complete.text.trim().split(/\W/)[0]!.toUpperCase(), rowCount: null, rows: [], fields: [] },
+      );
+
+    return callback
+      ? callBack(
+          result.then((value) => [value]),
+          callback,
+        )
+      : result;
+  }
+}
+
+/** The real connection of a branch. */
+class PoolConnection implements Connection {
+  isLost = false;
+
+  constructor(readonly native: pg.PoolClient) {
+    native.on("error", this.#onError); // Without a listener, a lost connection would end the process.
+  }
+
+  async execute(...statements: string[]): Promise<Result> {
+    // The server reports success although no standby has the transaction. Only the source function is not translated.
+    let cancelledWait: string | undefined;
+    const onNotice = ({ routine, message }: { routine?: string; message?: string }) => {
+      cancelledWait ??= routine === "SyncRepWaitForLSN" ? message : undefined;
+    };
+
+    this.native.on("notice", onNotice);
+    const query = this.native.query({ text: statements.join("; "), rowMode: "array", types: AS_TEXT });
+    const results = await query.finally(() => this.native.off("notice", onNotice));
+    if (cancelledWait !== undefined) {
+      throw Object.assign(new Error(cancelledWait), { severity: "ERROR", code: "57014" });
+    }
+
+    const { rows, rowCount } = [results].flat().at(-1)!;
+    return { rows, affectedRows: rowCount ?? 0 };
+  }
+
+  /** Sends the protocol's CancelRequest, which needs no connection of the pool, and which a pooler forwards. */
+  cancel(): void {
+    const { host, port, processID, secretKey } = this.native as unknown as pg.Client & {
+      processID: number;
+      secretKey: number;
+    };
+    const request = Buffer.alloc(16);
+    [request.length, CANCEL_REQUEST_CODE, processID, secretKey].forEach((field, index) =>
+      request.writeInt32BE(field, 4 * index),
+    );
+
+    const socket = host.startsWith("/") ? connect(`${host}/.s.PGSQL.${port}`) : connect(port, host);
+    socket.setTimeout(CANCEL_TIMEOUT_MS, () => socket.destroy());
+    socket.on("error", ignore).resume().write(request);
+  }
+
+  release(): void {
+    this.native.off("error", this.#onError);
+    this.native.release();
+  }
+
+  /** The driver closes a connection with a running query immediately. The listener stays, for the error of that. */
+  destroy(): void {
+    this.native.release(true);
+  }
+
+  readonly #onError = () => {
+    this.isLost = true;
+  };
+}
+
+/** Uses the callback, so that the connection has a listener for errors before any can arrive. */
+function take(plainConnect: (callback: Callback) => unknown): Promise<Connection> {
+  return new Promise((resolve, reject) => {
+    plainConnect((error, client) => (error ? reject(error) : resolve(new PoolConnection(client as pg.PoolClient))));
+  });
+}
+
+/** Prisma would mix the queries of concurrent transactions. Its adapter reveals itself by the name of its listener. */
+function rejectPlainPrisma(pool: EventEmitter, name: string): void {
+  pool.on("newListener", (event: string, listener: () => void) => {
+    if (event === "error" && listener.name === "onIdleClientError") {
+      throw errors.badOptions(
+        `cannot pass the pool of '${name}' to Prisma's adapter: Prisma would mix the queries of concurrent transactions`,
+        "create the client with createPrisma() from vow-sdk/prisma",
+      );
+    }
+  });
+}

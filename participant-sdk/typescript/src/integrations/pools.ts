@@ -1,0 +1,118 @@
+// The common part of the integrations with drivers.
+import type { EventEmitter } from "node:events";
+
+import { errors } from "../catalog.js";
+import { rejectUnknownOptions } from "../client.js";
+import { outside, singleton } from "../context.js";
+import type { Database } from "../database/branch.js";
+import { resources } from "../transaction/resources.js";
+import { contextTransaction } from "../transaction/transaction.js";
+import { RESOURCE } from "../wire/names.js";
+
+export interface EnlistOptions {
+  /** The schema of Vow's tables, if the search path lacks it, or if the application changes the search path. */
+  schema?: string;
+}
+
+/** @internal */
+export type Callback = (error: unknown, ...results: unknown[]) => void;
+
+/** The pools that are enlisted or exempt, and their connections. */
+const roles = singleton("roles", () => new WeakMap<object, Database | "exempt">());
+const guardedPrototypes = singleton("guarded", () => new WeakSet<object>());
+
+/**
+ * Lets a pool of `pg` or `mysql2` be used in transactions without taking part in them, as for a session store or a log.
+ * Its statements commit by themselves. Returns the pool.
+ */
+export function exemptPool<Pool extends EventEmitter>(pool: Pool): Pool {
+  assignRole(corePool(pool), "exempt");
+  return pool;
+}
+
+/** @internal Registers the database. Returns false if the pool is already enlisted under that name. */
+export function register(pool: EventEmitter, database: Database): boolean {
+  const earlier = enlistedDatabase(pool);
+  if (earlier?.name === database.name) {
+    resources.set(earlier.name, earlier);
+    return false;
+  }
+
+  assignRole(pool, database);
+  resources.set(database.name, database);
+  return true;
+}
+
+/** @internal */
+export function enlistedDatabase(pool: object): Database | undefined {
+  const role = roles.get(pool);
+  return role === "exempt" ? undefined : role;
+}
+
+/** @internal Validates the arguments of an enlistment. Returns the prefix of Vow's tables. */
+export function tablePrefix(name: string, options: EnlistOptions): string {
+  rejectUnknownOptions(options, "schema");
+  if (typeof name !== "string" || !RESOURCE.test(name) || !/^\w{0,64}$/.test(options.schema ?? "")) {
+    throw errors.badOptions(
+      `invalid name or schema of the resource '${String(name)}'`,
+      "use at most 64 letters, digits and underscores; a name may also have dots and hyphens",
+    );
+  }
+  return options.schema ? `${options.schema}.` : "";
+}
+
+/** @internal Returns the pool with callbacks that a pool of mysql2/promise wraps, and any other pool itself. */
+export function corePool(pool: EventEmitter): EventEmitter {
+  return (pool as { pool?: EventEmitter }).pool ?? pool;
+}
+
+/**
+ * @internal Makes these methods of all the driver's pools or connections fail in a transaction, because their statements
+ * would commit alone. The SDK calls them outside the transaction.
+ */
+export function guardDriver(prototype: object, methods: string[], subject: string, enlist: string): void {
+  if (guardedPrototypes.has(prototype)) {
+    return;
+  }
+  guardedPrototypes.add(prototype);
+
+  const members = prototype as Record<string, (...parameters: unknown[]) => unknown>;
+  for (const method of methods) {
+    const original = members[method]!;
+    members[method] = function (this: object, ...parameters) {
+      const transaction = contextTransaction();
+      if (!transaction) {
+        return original.apply(this, parameters);
+      }
+
+      const role = roles.get(this);
+      if (transaction.isActive && role !== "exempt") {
+        throw transaction.fail(role ? errors.earlierSession(role.name) : errors.poolNotEnlisted(subject, enlist));
+      }
+      return outside(() => original.apply(this, parameters));
+    };
+  }
+}
+
+/** @internal Passes the result of the promise to a driver's callback, whose own exception must not be swallowed. */
+export function callBack(promise: Promise<unknown[]>, callback: Callback): void {
+  promise.then(
+    (results) => process.nextTick(callback, null, ...results),
+    (error: unknown) => process.nextTick(callback, error),
+  );
+}
+
+/** @internal A pool calls a waiting callback in the context of the caller that has released a connection. */
+export function withoutContext(callback: Callback): Callback {
+  return (...results) => outside(() => callback(...results));
+}
+
+function assignRole(pool: EventEmitter, role: Database | "exempt"): void {
+  const earlier = roles.get(pool);
+  if (earlier && earlier !== role) {
+    throw errors.badOptions("the pool is already enlisted or exempt", "give each database one pool and one name");
+  }
+
+  roles.set(pool, role);
+  pool.on("acquire", (connection: object) => roles.set(connection, role));
+}

@@ -1,0 +1,100 @@
+// Creates Prisma clients whose queries stay in their own transactions.
+import { PrismaPg } from "@prisma/adapter-pg";
+import type pg from "pg";
+
+import { errors } from "../catalog.js";
+import { contextTransaction } from "../transaction/transaction.js";
+import { enlistedDatabase } from "./pools.js";
+
+/** The SDK depends on a private member, so it accepts only the versions that it has been tested with. */
+const SUPPORTED_VERSION = /^(?:6\.19|7\.\d+)\./;
+
+/** Prisma's batcher. It dispatches all requests of one tick in the context of the first. */
+interface Loader {
+  options: object;
+  request(parameters: unknown): Promise<unknown>;
+}
+
+interface PrivateMembers {
+  _clientVersion?: string;
+  _engine?: { name?: string };
+  _engineConfig?: { adapter?: object };
+  _requestHandler?: { dataloader?: Loader };
+}
+
+/**
+ * Returns a Prisma client that takes part in transactions.
+ *
+ * ```ts
+ * const prisma = createPrisma(enlistPostgres("orders", new pg.Pool()), (adapter) => new PrismaClient({ adapter }));
+ * ```
+ */
+export function createPrisma<Client extends object>(
+  pool: pg.Pool,
+  create: (adapter: PrismaPg) => Client,
+  adapterOptions?: ConstructorParameters<typeof PrismaPg>[1],
+): Client {
+  if (!enlistedDatabase(pool)) {
+    throw errors.badOptions("the pool for Prisma is not enlisted", "pass it to enlistPostgres() first");
+  }
+
+  const adapter = new PrismaPg(viewForPrisma(pool), adapterOptions);
+  const client = create(adapter);
+  const {
+    _clientVersion: version = "",
+    _engine: engine,
+    _engineConfig: config,
+    _requestHandler: handler,
+  } = client as PrivateMembers;
+
+  if (!SUPPORTED_VERSION.test(version) || typeof handler?.dataloader?.request !== "function") {
+    throw errors.badOptions(`Prisma ${version || "of this version"} is not supported`, "use Prisma 6.19 or 7");
+  }
+  if (engine?.name !== "ClientEngine") {
+    throw errors.badOptions("Prisma's Rust engine is not supported", 'set engineType = "client" in the generator');
+  }
+  if (config?.adapter !== adapter || (adapter as unknown as { externalPool: unknown }).externalPool === null) {
+    throw errors.badOptions(
+      "the Prisma client does not use the enlisted pool",
+      "pass the given adapter to the client, and install only one version of pg",
+    );
+  }
+
+  isolateBatches(handler.dataloader);
+  return client;
+}
+
+/** Gives each transaction a batcher of its own. */
+function isolateBatches(shared: Loader): void {
+  const Batcher = shared.constructor as new (options: object) => Loader;
+  const requestWithoutTransaction = shared.request.bind(shared);
+  const batchers = new WeakMap<object, Loader>();
+
+  shared.request = (parameters) => {
+    const transaction = contextTransaction();
+    if (!transaction) {
+      return requestWithoutTransaction(parameters);
+    }
+
+    if (!batchers.has(transaction)) {
+      batchers.set(transaction, new Batcher(shared.options));
+    }
+    return batchers.get(transaction)!.request(parameters);
+  };
+}
+
+/** Returns the pool, without the listener by which it would recognize and reject the adapter. */
+function viewForPrisma(pool: pg.Pool): pg.Pool {
+  const anonymous = new WeakMap<object, (...parameters: unknown[]) => void>();
+  const view = {
+    on(event: "error", listener: (...parameters: unknown[]) => void) {
+      anonymous.set(listener, (...parameters) => listener(...parameters));
+      pool.on(event, anonymous.get(listener)!);
+    },
+    removeListener: (event: "error", listener: object) => pool.off(event, anonymous.get(listener)!),
+    query: pool.query.bind(pool),
+    connect: pool.connect.bind(pool),
+    end: pool.end.bind(pool),
+  };
+  return Object.setPrototypeOf(view, pool) as pg.Pool;
+}

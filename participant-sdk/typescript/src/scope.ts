@@ -1,0 +1,41 @@
+import { errors } from "./catalog.js";
+import { client } from "./client.js";
+import { within } from "./context.js";
+import type { Outcome } from "./errors.js";
+import { Deadline } from "./time.js";
+import type { Transaction } from "./transaction/api.js";
+import { contextTransaction } from "./transaction/transaction.js";
+import { XID } from "./wire/names.js";
+import { Request } from "./wire/transport.js";
+
+/** Returns the transaction or saga step in which the caller runs. */
+export function currentTransaction(): Transaction | undefined {
+  return contextTransaction();
+}
+
+/** Runs the function outside the current transaction. Its effects stay after a rollback, and repeat in each attempt. */
+export function withoutTransaction<T>(work: () => T | PromiseLike<T>): Promise<T> {
+  return within(undefined, work);
+}
+
+/**
+ * Runs the callback outside the current transaction, once that has committed. A crash loses the callback, and its failure
+ * is only logged. Without a transaction, it throws.
+ */
+export function afterCommit(callback: () => unknown): void {
+  const transaction = contextTransaction();
+  if (!transaction) {
+    throw errors.badOptions("cannot call afterCommit() without a transaction", "call it inside transaction()");
+  }
+  transaction.afterCommit(callback);
+}
+
+/** Waits for the outcome after an `OutcomeUnknownError`. After the timeout, it is still "unknown". */
+export async function waitForOutcome(xid: string | undefined, timeoutMs: number): Promise<Outcome> {
+  if (!xid || !XID.test(xid)) {
+    throw errors.badOptions(`'${xid}' is not an xid`, "a local commit has none; look for its changes in the database");
+  }
+
+  const response = await client().coordinator.send(Request.about(xid, "outcome"), Deadline.after(timeoutMs || 0));
+  return response.outcome;
+}

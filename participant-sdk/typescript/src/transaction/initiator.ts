@@ -1,0 +1,364 @@
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { errors } from "../catalog.js";
+import { client, rejectUnknownOptions, validTimeout } from "../client.js";
+import { within } from "../context.js";
+import { type Isolation, validIsolation } from "../database/statements.js";
+import { describe, OutcomeUnknownError } from "../errors.js";
+import { Deadline } from "../time.js";
+import { traced, traceparent } from "../tracing.js";
+import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
+import { formatLabels, type Labels, ROOT_PATH, truncate, XID } from "../wire/names.js";
+import type { Response, Verdict } from "../wire/response.js";
+import { Request } from "../wire/transport.js";
+import type { Transaction } from "./api.js";
+import { BaseTransaction, contextTransaction, WAIT_FINISHED_MS } from "./transaction.js";
+
+const DEFAULT_ATTEMPTS = 12;
+const INITIAL_BACKOFF_MS = 10;
+const MAX_BACKOFF_MS = 2000;
+const MAX_SAGAS = 16;
+
+export interface TransactionOptions {
+  /** The name in errors, traces and the console. */
+  name: string;
+  /** The time limit of each attempt. The default is 10 s. */
+  timeoutMs?: number;
+  /** The greatest number of attempts. The default is 12. */
+  attempts?: number;
+  /** The level in all databases of this process. The default is the server's on PostgreSQL, and READ COMMITTED on MySQL. */
+  isolation?: Isolation;
+  /** True if services with Seata's client may join. */
+  registered?: boolean;
+  labels?: Labels;
+}
+
+type Work<T> = (transaction: Transaction) => T | PromiseLike<T>;
+
+/** Ends an attempt whose function has returned an HTTP response with an error status. */
+class ErrorResponse {
+  constructor(readonly response: unknown) {}
+}
+
+/**
+ * Runs the function in a transaction, and returns its result. The transaction commits if the function returns, and rolls
+ * back if it throws or returns a new `Response` with an error status. After a transient failure, the function runs
+ * again. Inside another transaction, the function joins that one.
+ *
+ * @throws OutcomeUnknownError if the transaction may have committed
+ */
+export async function transaction<T>(nameOrOptions: string | TransactionOptions, work: Work<T>): Promise<T> {
+  const outer = contextTransaction();
+  if (outer) {
+    return join(
+      outer,
+      outer.guard("transaction()", () => validate(nameOrOptions, work)),
+      work,
+    );
+  }
+
+  const options = validate(nameOrOptions, work);
+  let attempt: Attempt | undefined;
+  const attributes = () => ({ "vow.name": options.name, "vow.xid": attempt?.knownXid, "vow.outcome": "committed" });
+
+  const repeat = async (): Promise<T> => {
+    for (let number = 1; ; number++) {
+      attempt = new Attempt(options, attempt);
+      try {
+        return await attempt.run(work);
+      } catch (thrown) {
+        const mayRetry = number < (options.attempts ?? DEFAULT_ATTEMPTS);
+        await attempt.retryOrThrow(thrown, mayRetry);
+      }
+
+      const backoff = Math.min(MAX_BACKOFF_MS, INITIAL_BACKOFF_MS * 2 ** (number - 1));
+      await sleep(backoff * (1 - Math.random() / 2));
+    }
+  };
+
+  try {
+    return await traced("vow.transaction", attributes, repeat);
+  } catch (error) {
+    if (error instanceof ErrorResponse) {
+      return error.response as T;
+    }
+    throw error;
+  }
+}
+
+/** One attempt at a transaction that this process has begun, and whose outcome it requests. */
+class Attempt extends BaseTransaction {
+  readonly kind = "initiator";
+  readonly #options: TransactionOptions;
+  readonly #timeoutMs: number;
+  /** The xid of the earliest attempt that has had one. */
+  readonly #retryOf: string | undefined;
+  readonly #sagas: object[] = [];
+
+  #xidRequest: Promise<string> | undefined;
+  /** True once any party besides one branch may know the transaction. */
+  #needsTwoPhases = false;
+  #hasRequestedCommit = false;
+
+  constructor(options: TransactionOptions, previous: Attempt | undefined) {
+    const timeoutMs = options.timeoutMs ?? client().timeoutMs;
+    super(options.name, ROOT_PATH, Deadline.after(timeoutMs));
+
+    this.#options = options;
+    this.#timeoutMs = timeoutMs;
+    this.#retryOf = previous && (previous.#retryOf ?? previous.knownXid);
+    this.labels = options.labels ?? {};
+    this.requireIsolation(options.isolation);
+  }
+
+  async run<T>(work: Work<T>): Promise<T> {
+    const start = async () => {
+      // A registered transaction exists at the coordinator before any work.
+      if (this.#options.registered) {
+        await this.xid();
+      }
+
+      const result = requireSettled(this, await work(this));
+      if (isErrorResponse(result)) {
+        throw new ErrorResponse(result);
+      }
+      return result;
+    };
+
+    const result = await this.span("vow.attempt", "committed", () => this.execute(start));
+    await this.runCallbacks();
+    return result;
+  }
+
+  /** Returns if another attempt is to follow this failed one. Otherwise it throws the transaction's error. */
+  async retryOrThrow(thrown: unknown, mayRetry: boolean): Promise<void> {
+    const error = this.#errorFor(thrown);
+
+    // The thrown error alone does not decide, because it may come from another transaction.
+    const isTransient = this.failure?.retryable && this.failure.code !== errors.noCoordinator.code;
+    const willRetry = mayRetry && Boolean(isTransient) && !(error instanceof OutcomeUnknownError);
+
+    if (this.isRegistered && this.failure?.outcome !== "unknown") {
+      await this.#awaitRollback(error, willRetry);
+    }
+    if (!willRetry) {
+      throw error;
+    }
+  }
+
+  override async addSaga(saga: object): Promise<string> {
+    if (this.isRegistered) {
+      throw errors.registeredSaga();
+    }
+    if (this.#sagas.length === MAX_SAGAS) {
+      throw errors.badOptions(`a transaction can start at most ${MAX_SAGAS} sagas`, "use several transactions");
+    }
+
+    const index = this.#sagas.push(saga) - 1;
+    this.addEffect();
+
+    const xid = await this.requireXid();
+    return index === 0 ? xid : `${xid}.${index}`;
+  }
+
+  requireXid(): Promise<string> {
+    this.#needsTwoPhases = true;
+    return this.xidForBegin();
+  }
+
+  xidForBegin(): Promise<string> {
+    return (this.#xidRequest ??= this.#begin());
+  }
+
+  protected async complete(): Promise<void> {
+    if (!this.#needsTwoPhases && this.branches.length <= 1) {
+      return this.branches[0]?.commit();
+    }
+
+    await this.prepareBranches();
+    if (this.isRegistered) {
+      await this.#voteAsRegistered();
+    } else if (this.preparations.length === 0 && this.#sagas.length === 0) {
+      return;
+    }
+    await this.span("vow.decision", "committed", () => this.#requestCommit());
+  }
+
+  protected async abandon(): Promise<void> {
+    // Called services hold their locks until the coordinator knows. A registered rollback follows in retryOrThrow().
+    const mustNotify = this.calls.count > 0 && !this.#hasRequestedCommit && !this.isRegistered;
+    await Promise.all([this.rollBackBranches(), mustNotify && this.#requestRollback()]);
+  }
+
+  /** Libraries wrap the SDK's errors, or drop them. Only a service's refusal is left to the application to describe. */
+  #errorFor(thrown: unknown): unknown {
+    const failure = this.failure;
+    const isRefusal = failure?.code === errors.serviceFailed.code && !failure.retryable;
+    if (!failure || isRefusal || thrown instanceof OutcomeUnknownError) {
+      return thrown;
+    }
+    return failure;
+  }
+
+  async #begin(): Promise<string> {
+    const request = this.#options.registered
+      ? new Request("/v1/registered", { timeout_ms: this.#timeoutMs, name: this.name })
+      : new Request("/v1/transactions", { timeout_s: Math.max(1, Math.ceil(this.deadline.remainingMs / 1000)) });
+
+    const response = await this.sendFirst(request);
+    const { xid = "" } = response.body;
+    if (!XID.test(xid)) {
+      throw response.toError(this.name);
+    }
+    return (this.knownXid = xid);
+  }
+
+  async #voteAsRegistered(): Promise<void> {
+    const refusal = await this.vote();
+    if (refusal) {
+      const hasError = refusal.verdict === "rolled_back" || refusal.isRejection;
+      throw hasError ? refusal.toError(this.name) : errors.deadlinePassed(this.name, "vote");
+    }
+  }
+
+  async #requestCommit(): Promise<void> {
+    const xid = this.knownXid!;
+
+    // A registered commit covers every branch that has voted.
+    const work = this.isRegistered
+      ? { preparations: [] }
+      : {
+          preparations: this.preparations,
+          votes: this.branches.map((branch) => ({ ...branch.takeVote(), xid })),
+          sagas: this.#sagas,
+        };
+
+    this.#hasRequestedCommit = true;
+    const request = this.#request("commit", work, WAIT_FINISHED_MS);
+    const response = await this.client.coordinator.send(request, this.deadline.plus(this.client.outcomeTimeoutMs));
+
+    // An earlier attempt may have been accepted, so only a rollback settles a rejected commit.
+    let verdict = response.verdict;
+    if (response.isRejection) {
+      verdict = (await this.#requestRollback()) === "rolled_back" ? "rolled_back" : "no_response";
+    }
+
+    switch (verdict) {
+      case "committed":
+      case "nothing_to_commit":
+        return;
+      case "rolled_back":
+        this.branches.forEach((branch) => branch.onRolledBack());
+        throw response.toError(this.name);
+      case "forgotten":
+        throw response.toError(this.name);
+      default:
+        throw errors.inDoubt(this.name, response.describe());
+    }
+  }
+
+  async #requestRollback(): Promise<Verdict> {
+    const reason = this.failure ? `${this.failure.code}: ${this.failure.detail}` : "the application has failed";
+    const request = this.#request("rollback", { reason: truncate(reason, 256) });
+
+    const response = await this.client.coordinator.send(request, Deadline.after(CALL_TIMEOUT_MS));
+    return response.verdict;
+  }
+
+  /** Rolls back a registered transaction. Until that has finished, the writes of a Seata service may be visible. */
+  async #awaitRollback(cause: unknown, willRetry: boolean): Promise<void> {
+    const isFinal = ({ verdict, body }: Response) =>
+      verdict === "committed" || (verdict === "rolled_back" && !body.unfinished);
+    const until = Deadline.after(willRetry ? this.#timeoutMs : WAIT_FINISHED_MS);
+    const { verdict } = await this.client.coordinator.send(
+      this.#request("rollback", {}, WAIT_FINISHED_MS),
+      until,
+      isFinal,
+    );
+
+    if (verdict === "committed") {
+      throw this.fail(errors.committedByOther(this.name, cause));
+    }
+    if (verdict !== "rolled_back" && willRetry) {
+      throw this.fail(errors.rollbackUnfinished(this.name, cause));
+    }
+  }
+
+  #request(action: "commit" | "rollback", fields: object, waitMs?: number): Request {
+    const labels = [...formatLabels(this.labels), ...(this.#retryOf ? [`retry_of=${this.#retryOf}`] : [])];
+    const body = { name: this.name, labels, traceparent: traceparent(), wait_finished_ms: waitMs, ...fields };
+    return Request.about(this.knownXid!, action, body, waitMs);
+  }
+}
+
+/** Runs the function in an outer transaction. It is not retried by itself, and its failure prevents the commit. */
+function join<T>(
+  outer: BaseTransaction,
+  { name, isolation, labels = {} }: TransactionOptions,
+  work: Work<T>,
+): Promise<T> {
+  const preventCommit = (reason: string) =>
+    outer.preventCommit(
+      `the nested transaction '${name}' ${reason}`,
+      "let its failure end the transaction; to revert only a part of the work, use your library's own transaction",
+    );
+
+  return outer.track(`the transaction '${name}'`, async () => {
+    outer.requireIsolation(isolation);
+    outer.label(labels);
+    try {
+      const result = requireSettled(outer, await within(outer, () => work(outer)));
+      if (isErrorResponse(result)) {
+        preventCommit("has returned an error response");
+      }
+      return result;
+    } catch (error) {
+      preventCommit(`has failed: ${describe(error)}`);
+      throw error;
+    }
+  });
+}
+
+function validate(nameOrOptions: string | TransactionOptions, work: unknown): TransactionOptions {
+  const options = typeof nameOrOptions === "string" ? { name: nameOrOptions } : nameOrOptions;
+  if (typeof options?.name !== "string" || typeof work !== "function") {
+    throw errors.badOptions("invalid arguments for transaction()", "pass a name or the options, and then a function");
+  }
+
+  rejectUnknownOptions(options, "name timeoutMs attempts isolation registered labels");
+  if (!((options.attempts ?? DEFAULT_ATTEMPTS) >= 1)) {
+    throw errors.badOptions(`invalid number of attempts for '${options.name}'`, "make it at least 1");
+  }
+  formatLabels(options.labels ?? {});
+
+  return {
+    ...options,
+    name: truncate(options.name, 64),
+    timeoutMs: validTimeout(options.timeoutMs ?? client().timeoutMs),
+    isolation: validIsolation(options.isolation),
+  };
+}
+
+/** Rejects a result that stands for work which would run after the commit, or never. */
+function requireSettled<T>(transaction: BaseTransaction, result: T): T {
+  const has = (value: unknown, method: string) =>
+    typeof (value as Record<string, unknown> | null)?.[method] === "function";
+
+  if (Array.isArray(result) && has(result[0], "then")) {
+    throw transaction.fail(
+      errors.notAwaited(transaction.name, "the array of promises or queries that it has returned"),
+    );
+  }
+  if (has(result, "subscribe") || (has(result, "next") && has(result, "throw"))) {
+    throw transaction.fail(errors.notAwaited(transaction.name, "the observable or generator that it has returned"));
+  }
+  return result;
+}
+
+/** A response from fetch() has another type, and may be an expected error. */
+function isErrorResponse(result: unknown): boolean {
+  const isResponse = Object.prototype.toString.call(result) === "[object Response]";
+  return (
+    isResponse && (result as globalThis.Response).status >= 400 && (result as globalThis.Response).type === "default"
+  );
+}

@@ -1,0 +1,138 @@
+import { createHash, timingSafeEqual } from "node:crypto";
+
+import { errors } from "../catalog.js";
+import { rejectUnknownOptions } from "../client.js";
+import { VowError } from "../errors.js";
+import { type Context, isRegistered, parseContext, parseStep, randomHex, truncate, XID } from "../wire/names.js";
+import type { HandlerResult, IncomingRequest, ServeOptions, ServeResult } from "./api.js";
+import { problem } from "./problem.js";
+import { resourceNamed, resources } from "./resources.js";
+import { ServedRequest } from "./service.js";
+import { StepTransaction } from "./step.js";
+import { contextTransaction } from "./transaction.js";
+
+const WRITING_METHODS = ["POST", "PUT", "PATCH", "DELETE"];
+const DEFAULT_MAX_BODY_BYTES = 16 << 20;
+
+/** Runs requests in their callers' transactions, or as saga steps. Each integration with a framework has one. */
+export class Server<Native = unknown> {
+  readonly #options: ServeOptions<Native>;
+
+  constructor(options: ServeOptions<Native>) {
+    if (typeof options?.trusted !== "function") {
+      throw errors.badOptions("the middleware lacks the option trusted", "pass trusted: trustHeader(NAME, SECRET)");
+    }
+    rejectUnknownOptions(options, "trusted mandatory allowUnused stepResource maxBodyBytes");
+    this.#options = options;
+  }
+
+  /** Returns whether the request must pass through `serve()`. Any other request needs nothing from Vow. */
+  concerns(request: IncomingRequest<Native>): boolean {
+    return hasTransaction(request) || isStep(request) || Boolean(this.#options.mandatory?.(request));
+  }
+
+  /**
+   * Calls the handler, unless the request is rejected or has a stored response. The handler must buffer its response,
+   * and return when that is complete. Throws the error of a handler that has no response.
+   */
+  async serve(request: IncomingRequest<Native>, handle: () => Promise<HandlerResult>): Promise<ServeResult> {
+    const name = truncate(`${request.method} ${request.path}`, 64);
+
+    let transaction: ServedRequest | StepTransaction;
+    try {
+      const isCarried = hasTransaction(request) || isStep(request);
+      if (isCarried && (await this.#options.trusted(request)) !== true) {
+        throw errors.untrustedCaller(name);
+      }
+      transaction = isStep(request) && !hasTransaction(request) ? this.#newStep(request) : this.#join(request, name);
+    } catch (error) {
+      if (error instanceof VowError) {
+        return problem(error);
+      }
+      throw error;
+    }
+    return transaction.serve(handle);
+  }
+
+  /** Throws if a handler's response has outgrown the buffer. That prevents the commit of the current transaction. */
+  checkBodySize(bytes: number): void {
+    const { maxBodyBytes = DEFAULT_MAX_BODY_BYTES } = this.#options;
+    if (bytes > maxBodyBytes) {
+      const transaction = contextTransaction();
+      const error = errors.bodyTooLarge(transaction?.name, maxBodyBytes);
+      throw transaction?.fail(error) ?? error;
+    }
+  }
+
+  #join(request: IncomingRequest<Native>, name: string): ServedRequest {
+    const mayBeUnused = !WRITING_METHODS.includes(request.method) || Boolean(this.#options.allowUnused?.(request));
+    return new ServedRequest(name, contextOf(request, name), mayBeUnused);
+  }
+
+  #newStep(request: IncomingRequest<Native>): StepTransaction {
+    const header = (name: string) => request.header(name) ?? "";
+    const step = parseStep(header("vow-saga"), header("vow-step"), header("idempotency-key"));
+    if (!step) {
+      throw errors.badOptions(
+        "the headers of the saga step are invalid",
+        "forward Vow-Saga, Vow-Step and Idempotency-Key unchanged",
+      );
+    }
+
+    const [only, second] = resources.keys();
+    const resource = this.#options.stepResource?.(request) ?? (second ? undefined : only);
+    if (resource === undefined) {
+      throw errors.badOptions(`the saga step ${request.path} has no resource`, "set the middleware's stepResource");
+    }
+    return new StepTransaction(step, resourceNamed(resource), header("vow-manual") !== "");
+  }
+}
+
+/** Returns a predicate for the option `trusted`, which accepts the requests that have this secret in a header. */
+export function trustHeader(name: string, secret: string | undefined): (request: IncomingRequest) => boolean {
+  if (!secret) {
+    throw errors.badOptions(
+      `the secret for the header ${name} is missing or empty`,
+      "check the variable that holds it",
+    );
+  }
+
+  // Digests have equal lengths, so the time of the comparison reveals nothing about the secret.
+  const digest = (text: string) => createHash("sha256").update(text).digest();
+  const expected = digest(secret);
+  return (request) => timingSafeEqual(digest(request.header(name.toLowerCase()) ?? ""), expected);
+}
+
+function hasTransaction(request: IncomingRequest): boolean {
+  return valuesOf(request, "vow-context", "tx_xid", "tx-xid").size > 0;
+}
+
+/** Without a resource, there is no row for a step, and its handler must be idempotent by itself. */
+function isStep(request: IncomingRequest): boolean {
+  return Boolean(request.header("vow-saga")) && resources.size > 0;
+}
+
+function contextOf(request: IncomingRequest, name: string): Context {
+  const [header, secondHeader] = valuesOf(request, "vow-context");
+  const xids = valuesOf(request, "tx_xid", "tx-xid");
+
+  const context = parseContext(header ?? "");
+  if (!context && (header || xids.size === 0)) {
+    throw errors.badContext(name);
+  }
+
+  const [xid = "", secondXid] = context ? xids.add(context.xid) : xids;
+  if (secondXid || secondHeader) {
+    throw errors.conflictingXids(name);
+  }
+  if (!context && !(XID.test(xid) && isRegistered(xid))) {
+    throw errors.unregisteredXid(name);
+  }
+  return context ?? { xid, path: randomHex(16) };
+}
+
+/** Returns the distinct values of the headers that are not empty. */
+function valuesOf(request: IncomingRequest, ...names: string[]): Set<string> {
+  const values = names.flatMap((name) => request.header(name)?.split(",") ?? []);
+  return new Set(values.map((value) => value.trim()).filter(Boolean));
+}

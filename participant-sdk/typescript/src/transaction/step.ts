@@ -1,0 +1,148 @@
+import { errors } from "../catalog.js";
+import { client, warn } from "../client.js";
+import type { Branch, Database } from "../database/branch.js";
+import { type StepRow, Tables } from "../database/tables.js";
+import { VowError } from "../errors.js";
+import { Deadline } from "../time.js";
+import { ROOT_PATH, type Step } from "../wire/names.js";
+import type { HandlerResult, ServeResult } from "./api.js";
+import { isSuccess } from "./calls.js";
+import { problem } from "./problem.js";
+import { UnsuccessfulStatus } from "./service.js";
+import { BaseTransaction } from "./transaction.js";
+
+const REFUSALS = [402, 422];
+
+/**
+ * The local transaction of an HTTP saga step or its compensation. Both lock one row, so that each takes effect at most
+ * once, and in that order. The handler's work follows a savepoint, because a refusal commits the row without that work.
+ */
+export class StepTransaction extends BaseTransaction {
+  readonly kind = "step";
+  readonly #step: Step;
+  readonly #branch: Branch;
+  readonly #tables: Tables;
+
+  /** `isManual` is true for a compensation that an operator has requested. */
+  constructor(
+    step: Step,
+    database: Database,
+    private readonly isManual: boolean,
+  ) {
+    super(step.name, ROOT_PATH, Deadline.after(client().timeoutMs));
+
+    this.#step = step;
+    this.requireIsolation("read committed");
+    this.#branch = super.branchOn(database);
+    this.#tables = new Tables(this.#branch);
+  }
+
+  /** After an error of the SDK, the status is 500, so that the coordinator repeats the request. */
+  async serve(handle: () => Promise<HandlerResult>): Promise<ServeResult> {
+    const outcome = this.#step.isCompensation ? "compensated" : "completed";
+    try {
+      const run = () => this.execute(async () => (await this.#storedResponse()) ?? (await this.#handle(handle)));
+      const result = await this.span("vow.saga_step", outcome, run, { "vow.xid": this.#step.xid });
+      await this.runCallbacks();
+      return result;
+    } catch (error) {
+      if (this.failure) {
+        warn(`the saga step '${this.name}' has failed`, this.failure);
+        return problem(this.failure, 500);
+      }
+      if (error instanceof UnsuccessfulStatus) {
+        return { kind: "handler" };
+      }
+      throw error;
+    }
+  }
+
+  override branchOn(database: Database): Branch {
+    if (database !== this.#branch.database) {
+      throw errors.otherDatabase(database.name, this.#branch.database.name);
+    }
+    return this.#branch;
+  }
+
+  async requireXid(): Promise<string> {
+    throw errors.badOptions("a saga step is a local transaction, and has no xid", "use the header Vow-Saga");
+  }
+
+  async xidForBegin(): Promise<undefined> {
+    return undefined;
+  }
+
+  protected complete(): Promise<void> {
+    return this.#branch.commit();
+  }
+
+  protected abandon(): Promise<void> {
+    return this.rollBackBranches();
+  }
+
+  /** Locks the row. Returns nothing if the handler has to run. */
+  #storedResponse(): Promise<ServeResult | undefined> {
+    return this.#withRow(async () => {
+      const row = await this.#tables.lockStep(this.#step);
+      const stored = this.#step.isCompensation ? await this.#beginCompensation(row) : this.#responseOfStep(row);
+      if (!stored) {
+        await this.#branch.execute("savepoint vow_work");
+      }
+      return stored;
+    });
+  }
+
+  async #beginCompensation(row: StepRow): Promise<ServeResult | undefined> {
+    // The row changes first, so that a handler that commits by itself cannot run twice.
+    await this.#tables.setStep(this.#step, "cancelled");
+
+    const hasEffect = row.state === "committed" || (row.isNew && this.isManual);
+    return hasEffect ? undefined : json(200, Buffer.from("null"));
+  }
+
+  #responseOfStep({ nonce, state, payload, isNew }: StepRow): ServeResult | undefined {
+    if (payload.length === 0) {
+      return json(422, Buffer.from('{"reason": "the step has been compensated"}'));
+    }
+
+    const hasNewKey = state === "cancelled" && this.#step.generation + 1 > nonce;
+    return isNew || hasNewKey ? undefined : json(Number(payload.subarray(0, 3).toString()), payload.subarray(3));
+  }
+
+  async #handle(handle: () => Promise<HandlerResult>): Promise<ServeResult> {
+    const { status, body } = await handle();
+    const isRefusal = !this.#step.isCompensation && REFUSALS.includes(status);
+    if (!isRefusal && (!isSuccess(status) || status === 202)) {
+      throw new UnsuccessfulStatus(status);
+    }
+
+    // No statement of the handler may follow the return to the savepoint.
+    if (isRefusal) {
+      this.forgetWork();
+    }
+    await this.endWork();
+
+    // Both statements fail if the handler has ended the transaction.
+    await this.#withRow(async () => {
+      await this.#branch.execute(isRefusal ? "rollback to savepoint vow_work" : "release savepoint vow_work");
+      if (!this.#step.isCompensation) {
+        const response = Buffer.concat([Buffer.from(String(status)), body]);
+        await this.#tables.setStep(this.#step, isRefusal ? "cancelled" : "committed", response);
+      }
+    });
+    return { kind: "handler" };
+  }
+
+  async #withRow<T>(access: () => Promise<T>): Promise<T> {
+    try {
+      return await access();
+    } catch (error) {
+      const remedy = "check that an agent serves the database, and that the handler catches no error of a statement";
+      throw this.fail(error instanceof VowError ? error : errors.commitPrevented(this.name, error, remedy));
+    }
+  }
+}
+
+function json(status: number, body: Uint8Array): ServeResult {
+  return { kind: "replacement", status, headers: { "content-type": "application/json" }, body };
+}

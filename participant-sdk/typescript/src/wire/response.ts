@@ -1,0 +1,118 @@
+import { errors } from "../catalog.js";
+import { define, type Outcome, type VowError } from "../errors.js";
+
+const REJECTIONS = ["overloaded", "invalid", "denied", "wrong_cluster"] as const;
+const VERDICTS = [
+  "committed",
+  "nothing_to_commit",
+  "rolled_back",
+  "forgotten",
+  "accepted",
+  "open",
+  ...REJECTIONS,
+] as const;
+
+/** "undecided" stands for a response without a verdict, or with one that calls for a repetition. */
+export type Verdict = (typeof VERDICTS)[number] | "undecided" | "no_response";
+
+/** The fields of the coordinator's responses that this SDK reads. */
+export interface Body {
+  verdict?: string;
+  reason?: string;
+  message?: string;
+  code?: string;
+  retryable?: boolean;
+  remedy?: string;
+  unfinished?: number;
+  xid?: string;
+  saga?: string;
+  state?: string;
+  result?: unknown;
+  result_error?: string;
+}
+
+const REJECTED = "the coordinator rejected '{}': {}";
+const overloaded = define("VOW-3003", "rolled_back", "rolled_back", true, REJECTED, "retry later, or add capacity");
+const invalid = define("VOW-3004", "rolled_back", "rolled_back", false, REJECTED, "correct the request");
+
+/** The result of a request to the coordinator. A rejection by status, and the lack of a response, are verdicts too. */
+export class Response {
+  constructor(
+    readonly verdict: Verdict,
+    readonly body: Body,
+  ) {}
+
+  static none(message: string): Response {
+    return new Response("no_response", { message });
+  }
+
+  /** Interprets a node's reply. Returns undefined if the attempt has failed. */
+  static parse(status: number, text: string): Response | undefined {
+    const body = parseObject<Body>(text);
+    if (status === 200 && body) {
+      return new Response(VERDICTS.find((verdict) => verdict === body.verdict) ?? "undecided", body);
+    }
+    if (typeof body?.code !== "string" || body.message === undefined) {
+      return undefined; // The body is not Vow's.
+    }
+
+    const rejection = { message: body.message };
+    if (body.code === "overloaded") {
+      return new Response("overloaded", rejection);
+    }
+    if (status === 401 || status === 403) {
+      return new Response("denied", rejection);
+    }
+    const isInvalid = status >= 400 && status < 500 && status !== 408 && status !== 421;
+    return isInvalid ? new Response("invalid", rejection) : undefined;
+  }
+
+  get isRejection(): boolean {
+    return REJECTIONS.some((verdict) => verdict === this.verdict);
+  }
+
+  /** The outcome in the response to a query. */
+  get outcome(): Outcome {
+    if (this.verdict === "committed") {
+      return "committed";
+    }
+    return this.verdict === "rolled_back" || this.verdict === "nothing_to_commit" ? "rolled_back" : "unknown";
+  }
+
+  /** Returns the reason or the verdict, with the node's explanation. */
+  describe(): string {
+    const { reason, message } = this.body;
+    if (this.verdict === "no_response") {
+      return message ?? "";
+    }
+
+    const cause = reason && reason !== "none" ? reason : this.verdict;
+    return message ? `${cause} (${message})` : cause;
+  }
+
+  /** Returns the error of a failed verdict or a rejection. */
+  toError(name: string): VowError {
+    const { code, retryable = false, remedy = "" } = this.body;
+    if (code === undefined) {
+      const create =
+        this.verdict === "denied" ? errors.accessDenied : this.verdict === "overloaded" ? overloaded : invalid;
+      return create(name, this.describe());
+    }
+
+    const create =
+      this.verdict === "forgotten"
+        ? define(code, "outcome_unknown", "unknown", false, "the outcome of '{}' is unknown: {}", "{}")
+        : define(code, "rolled_back", "rolled_back", retryable, "'{}' was not committed: {}", "{}");
+    return create(name, this.describe(), code === "VOW-2102" ? errors.deadlinePassed.remedy : remedy);
+  }
+}
+
+/** Returns undefined unless the text is a JSON object. */
+export function parseObject<T>(text: string): T | undefined {
+  try {
+    const value: unknown = JSON.parse(text);
+    return typeof value === "object" && value !== null && !Array.isArray(value) ? (value as T) : undefined;
+  } catch {
+    return undefined;
+  }
+}

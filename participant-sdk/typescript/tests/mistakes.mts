@@ -1,0 +1,268 @@
+// Natural mistakes fail with a remedy, and commit nothing.
+import assert from "node:assert/strict";
+import { get } from "node:http";
+import { describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import express from "express";
+import pg from "pg";
+import {
+  afterCommit,
+  configure,
+  exemptPool,
+  publish,
+  transaction,
+  trustHeader,
+  withoutTransaction,
+  wrapFetch,
+} from "vow-sdk";
+import { middleware } from "vow-sdk/express";
+import { enlistPostgres } from "vow-sdk/pg";
+
+import {
+  barrier,
+  call,
+  databases,
+  fail,
+  Failure,
+  ignore,
+  listen,
+  orders,
+  rejectsWith,
+  stock,
+  trusted,
+  warnings,
+} from "./fixture.mjs";
+
+for (const database of databases) {
+  describe(`mistakes on ${database.type}`, () => {
+    /** Makes the mistake after a write, and swallows its error. */
+    async function isRejected(code: number, text: RegExp, mistake: () => unknown): Promise<void> {
+      const work = () => database.insert("a").then(mistake).catch(ignore);
+      await rejectsWith(code, text, transaction("test", work));
+      assert.deepEqual(await database.names(), []);
+    }
+
+    async function inSession(...statements: (string | (() => unknown))[]): Promise<void> {
+      const connection = await database.connect();
+      try {
+        for (const statement of statements) {
+          await (typeof statement === "string" ? connection.query(statement) : statement());
+        }
+      } finally {
+        connection.release();
+      }
+    }
+
+    test("a connection from before the transaction", async () => {
+      const connection = await database.connect();
+      await isRejected(5068, /began before the transaction/, () =>
+        connection.query("insert into item values ('b', 1)"),
+      );
+      connection.release();
+    });
+
+    test("a connection of another transaction, or of one that has finished", async () => {
+      const kept = await transaction("other", async () => {
+        const connection = await database.connect();
+        await withoutTransaction(() => isRejected(5068, /began before/, () => connection.query("select 1")));
+        return connection;
+      });
+      await rejectsWith(5005, /finished/, kept.query("insert into item values ('b', 1)"));
+    });
+
+    test("a pool that is not enlisted, unless it is exempt", async (context) => {
+      const pool = database.newPlainPool();
+      context.after(() => pool.end());
+      const insert = () => database.query("insert into item values ('b', 1)", pool);
+
+      await isRejected(5067, /exemptPool/, insert);
+      exemptPool(pool);
+      await assert.rejects(
+        transaction("test", () => insert().then(fail)),
+        Failure,
+      );
+      assert.deepEqual(await database.names(), ["b"]);
+    });
+
+    test("a timer that outlives the transaction", async () => {
+      const { late } = await transaction("test", () => ({ late: sleep(50).then(() => database.insert("a")) }));
+      await rejectsWith(5005, /finished/, late);
+      assert.deepEqual(await database.names(), []);
+    });
+
+    test("a session without its COMMIT", async () => {
+      await isRejected(5069, /neither committed/, () => inSession("begin", "insert into item values ('b', 1)"));
+      await isRejected(5069, /neither committed/, async () => (await database.connect()).query("begin"));
+    });
+
+    test("a write through the pool inside a library's transaction", async () => {
+      await isRejected(5068, /write through it/, () => inSession("begin", () => database.insert("b")));
+    });
+
+    test("statements that need a real commit", async () => {
+      await isRejected(5004, /COMMIT/, () => database.query("select ';'; /* ' */ commit"));
+      await isRejected(5004, /released before/, () => database.query("select pg_advisory_lock(1), get_lock('a', 0)"));
+      await isRejected(5004, /read-only/, () => inSession("start transaction read only", "delete from item"));
+    });
+
+    test("a swallowed failure of a nested transaction", async () => {
+      await isRejected(5078, /nested transaction 'inner' has failed/, () => transaction("inner", fail));
+    });
+
+    test("a message or a callback in a library's transaction that rolls back", async () => {
+      const message = () => publish(database.resource, { topic: "t", key: "k", payload: "p" });
+      await isRejected(5078, /has rolled back after/, () => inSession("begin", "select 1", message, "rollback"));
+      await isRejected(5078, /has rolled back after/, () =>
+        inSession("begin", "savepoint s", () => afterCommit(fail), "rollback to savepoint s", "commit"),
+      );
+      await transaction("test", () =>
+        inSession("begin", () => afterCommit(ignore), "savepoint s", "rollback to savepoint s", "commit"),
+      );
+    });
+
+    test("a swallowed lock timeout is retried", async () => {
+      const [locked, retried] = [barrier(2), barrier(2)];
+      const holder = transaction("holder", () => database.insert("a").then(locked).then(retried).then(fail));
+      await locked();
+
+      let attempts = 0;
+      const waiter = transaction("test", async () => {
+        await (++attempts === 2 && retried());
+        await database.insert("b");
+        await database.insert("a").catch(ignore);
+      });
+      await Promise.all([assert.rejects(holder, Failure), waiter]);
+      assert.deepEqual([attempts, await database.names()], [2, ["a", "b"]]);
+    });
+
+    test("a statement that outlasts the deadline loses its locks", async () => {
+      const slow = database.type === "postgres" ? "select pg_sleep(60)" : "select benchmark(1e10, sha2('a', 256))";
+      const work = () => database.insert("a").then(() => database.query(slow));
+
+      await rejectsWith(5006, /timeoutMs/, transaction({ name: "test", timeoutMs: 500, attempts: 1 }, work));
+      await transaction({ name: "test", attempts: 1 }, () => database.insert("a"));
+    });
+
+    test("a resource that no agent serves", async (context) => {
+      const pool = database.enlist("misspelled", database.newPlainPool());
+      context.after(() => pool.end());
+
+      const work = () =>
+        Promise.all([
+          database.query("insert into item values ('a', 1)", pool),
+          ...databases.map((each) => each.insert("b")),
+        ]);
+      await rejectsWith(5175, /misspelled/, transaction("test", work));
+      assert.deepEqual([await orders.names(), await stock.names()], [[], []]);
+    });
+  });
+}
+
+describe("other mistakes", () => {
+  test("a swallowed error on PostgreSQL", async () => {
+    const work = () => orders.insert("a").then(() => orders.insert("a").catch(ignore));
+    await rejectsWith(5078, /duplicate key.*becomes a savepoint/s, transaction("test", work));
+  });
+
+  test("a standalone client, a cursor and a stream", async (context) => {
+    const client = new pg.Client(orders.url);
+    await client.connect();
+    context.after(() => client.end());
+
+    const cursor = async () => (await orders.pool.connect()).query(new pg.Query("select 1"));
+    await rejectsWith(
+      5067,
+      /enlistPostgres/,
+      transaction("test", () => client.query("select 1")),
+    );
+    await rejectsWith(5004, /cursor/, transaction("test", cursor));
+    await rejectsWith(
+      5004,
+      /stream/,
+      transaction("test", () => stock.pool.pool.query("select 1").stream()),
+    );
+  });
+
+  test("an array of queries, or a generator, as the result", async () => {
+    const lazyQuery = { then: fail };
+    await rejectsWith(
+      5005,
+      /array of promises/,
+      transaction("test", () => [lazyQuery]),
+    );
+    await rejectsWith(
+      5005,
+      /generator/,
+      transaction("test", async function* () {}),
+    );
+  });
+
+  test("a Response with an error status rolls back", async () => {
+    const response = await transaction("test", () => orders.insert("a").then(() => Response.json({}, { status: 402 })));
+    assert.deepEqual([response.status, await orders.names()], [402, []]);
+  });
+
+  test("an HTTP client that is not wrapped", async (context) => {
+    const app = express().use(middleware({ trusted }), (_request, response) =>
+      stock.insert("a").then(() => response.end()),
+    );
+    const url = await listen(context, app);
+
+    await rejectsWith(
+      5064,
+      /wrapFetch/,
+      transaction("test", () => fetch(url, { method: "POST" })),
+    );
+    assert.deepEqual(await stock.names(), []);
+
+    const withHttpModule = () => new Promise((resolve) => get(url, resolve).on("error", resolve));
+    await rejectsWith(5064, /wrapFetch/, transaction("test", withHttpModule));
+  });
+
+  test("a third party", async (context) => {
+    const url = (await listen(context, (_request, response) => response.end())).replace("127.0.0.1", "localhost");
+
+    await rejectsWith(
+      5064,
+      /not listed/,
+      transaction("test", () => call(url)),
+    );
+    await transaction("test", () => withoutTransaction(() => call(url, { method: "POST" })));
+    assert.deepEqual(warnings, []);
+
+    await transaction("test", () => fetch(url, { method: "POST" }));
+    assert.match(warnings.join(), /a rollback cannot revert/);
+  });
+
+  test("a call that is not awaited, or that outlasts the deadline", async (context) => {
+    const url = await listen(context, ignore);
+    await rejectsWith(
+      5005,
+      /the call to .* was not awaited/,
+      transaction("test", () => void call(url).catch(ignore)),
+    );
+    await rejectsWith(
+      5006,
+      /deadline/,
+      transaction({ name: "test", timeoutMs: 300, attempts: 1 }, () => call(url)),
+    );
+  });
+
+  test("invalid settings", async () => {
+    await rejectsWith(5004, /unknown option 'timeout'/, transaction({ name: "test", timeout: 5 } as never, ignore));
+    await rejectsWith(5004, /then a function/, transaction(ignore as never, undefined as never));
+    await rejectsWith(
+      5004,
+      /use one of: orders, stock/,
+      transaction("test", () => publish("order", undefined as never)),
+    );
+
+    assert.throws(() => configure({ endpoints: "vow://a" }), /no HTTP address/);
+    assert.throws(() => configure({ caFile: "missing.pem" }), /missing\.pem/);
+    assert.throws(() => trustHeader("X-Service-Token", undefined), /missing or empty/);
+    assert.throws(() => wrapFetch(["http://payments"]), /not a URL/);
+    assert.throws(() => middleware({} as never), /trustHeader/);
+    assert.throws(() => enlistPostgres("a", new pg.Client() as never), /not a Pool/);
+  });
+});
