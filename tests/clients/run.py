@@ -33,7 +33,7 @@ def selected_tests(pattern):
 def suite_of(test):
     """Returns the name of the test's directory. The conformance tests of each SDK form a suite of their own."""
     directory = test.id().partition(".")[0]
-    sdk = re.search("(Cpp|Go|Java|Python)$", type(test).__name__)
+    sdk = re.search("(Cpp|Go|Java|Python|Typescript)$", type(test).__name__)
     return f"{directory}-{sdk[1].lower()}" if directory == "conformance" and sdk else directory
 
 

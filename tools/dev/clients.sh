@@ -25,6 +25,7 @@ run_client_suites() { # ARGUMENT...
 selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
 selects_sdk() { selects "^(mixed|messages)\.|^conformance\.[a-z_.]+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
 selects_java_program() { selects '^conformance\.stateless\.[a-z_]+\.\w+Java\.'; }
+selects_typescript() { selects '^(typescript_sdk\.|conformance\.stateless\.[a-z_]+\.\w+Typescript\.)' || selects_guide Typescript; }
 selects_guide() { selects "^guide\.examples_test\.$1\."; } # LANGUAGE
 selects_kafka() { [ "$1" != quick ] && selects '^messages\.kafka_test\.'; } # TEST_PRESET
 
@@ -79,6 +80,7 @@ test_clients() { # dev|quick|release FILTER
   elif selects_java_program; then
     required_step "build the Java SDK" build_java_programs vow-conformance || return 0
   fi
+  if selects_typescript; then required_step "build the TypeScript SDK" need_typescript_sdk || return 0; fi
   if selects '^(agents|java_sdk)\.'; then need_mysql; fi
   if selects '^(seata|mixed)\.'; then build_seata_programs "$1" || return 0; fi
   if selects_kafka "$1"; then

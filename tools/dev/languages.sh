@@ -1,7 +1,8 @@
 # shellcheck shell=bash
-# Provides the toolchains of the Go and Python SDKs. Whatever Debian lacks is installed under build.
+# Provides the toolchains of the Go, Python and TypeScript SDKs. Whatever Debian lacks is installed under build.
 
 go_prefix=$PWD/build/go
+node_prefix=$PWD/build/node
 python_venv=$PWD/build/clients/venv
 
 # Puts a Go in PATH that can build participant-sdk/go. Debian 12's is too old, so the fallback is conda-forge's.
@@ -43,4 +44,30 @@ need_python_packages() { # MANIFEST PIP_ARGUMENT...
   fi
   run_logged "pip install" "$python_venv.log" "$python_venv/bin/pip" install "$@" || exit 1
   cp "$manifest" "$stamp"
+}
+
+# Puts Node.js 20.19 or later in PATH, as the libraries in the tests require. Debian 12's is too old.
+need_node() {
+  local version
+  version=$(node --version 2>/dev/null) && command -v npm >/dev/null &&
+    printf '%s\n' v20.19 "$version" | sort --version-sort --check=quiet && return
+  need_conda_environment "$node_prefix" "nodejs>=20.19"
+  PATH=$node_prefix/bin:$PATH
+}
+
+# Builds participant-sdk/typescript and its conformance program in place.
+need_typescript_sdk() {
+  need_node
+  need_npm_packages participant-sdk/typescript
+  run_logged "building the TypeScript SDK" build/npm.log npm --prefix participant-sdk/typescript run build
+}
+
+# Runs `npm ci`, unless it has already run since the lock file last changed.
+need_npm_packages() { # DIRECTORY
+  local stamp=$1/node_modules/.installed-lock.json
+  mkdir -p build
+  ! cmp --silent "$1/package-lock.json" "$stamp" || return 0
+  info "installing the npm packages of $1"
+  run_logged "npm ci" build/npm.log npm --prefix "$1" ci || exit 1
+  cp "$1/package-lock.json" "$stamp"
 }

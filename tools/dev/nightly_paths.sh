@@ -27,7 +27,8 @@ declare -A covered_paths=(
   [agents]="agent coordinator/service/delivery coordinator/service/recovery coordinator/service/session $cpp_sdk/recovery
     tests/clients/agent.py $chaos/agents.py $chaos/lock_time.py"
   [frameworks]="$other_sdks $cpp_sdk/propagation $cpp_sdk/include/vow/asio.h examples/frameworks $chaos/*frameworks.py"
-  [languages]="coordinator/api/seata coordinator/*/registered/* participant-sdk/*registered* participant-sdk/java $chaos/workloads/languages.py"
+  [languages]="coordinator/api/seata coordinator/*/registered/* participant-sdk/*registered* participant-sdk/java participant-sdk/typescript
+    $chaos/workloads/languages.py"
   [messages]="agent participant-sdk/*messages* participant-sdk/*outbox* $cpp_sdk/message_relay $chaos/*messages*"
   [snapshots]="coordinator/service/*hold* participant-sdk/*snapshot* participant-sdk/*reader* cli/databases/dump $chaos/*snapshots*"
   [disaster]="cli/recovery cli/databases/audit coordinator/service/restore coordinator/*/backup.* coordinator/*/forced_outcomes.*

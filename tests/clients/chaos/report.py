@@ -20,7 +20,7 @@ RUNS = {
     "bank": "{failovers:,} database failovers",
     "agents": "{failovers:,} database failovers beneath two agents",
     "frameworks": "{kills:,} killed processes, and {proxy_retries:,} requests that the proxy repeated",
-    "languages": "{committed_in_four_languages:,} commits that spanned all four languages",
+    "languages": "{committed_in_five_languages:,} commits that spanned all five languages",
     "messages": "{messages:,} messages",
     "snapshots": "{snapshots:,} snapshots and {dumps:,} restored dumps",
     "disaster": "{disasters:,} losses of all coordinator data, {without_backup:,} of them without a backup. The runbook "

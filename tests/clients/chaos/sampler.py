@@ -7,7 +7,7 @@ import threading
 
 from chaos.system import describe
 from conformance.program import Program
-from conformance.sdks import GO, JAVA
+from conformance.sdks import GO, JAVA, TYPESCRIPT
 from mixed.java import SEATA
 
 INTERVAL_SECONDS = 10
@@ -79,9 +79,9 @@ def service_sizes(service):
         counts = database.query(";".join(f"SELECT count(*) FROM {table}" for table in tables))
         yield from zip(tables, map(int, counts))
 
-    # Go's conformance program runs under the race detector, whose own memory keeps growing. A JVM grows into its
-    # heap after each restart.
-    if not (service.sdk is GO and isinstance(service, Program)) and service.sdk is not JAVA:
+    # Go's conformance program runs under the race detector, whose own memory keeps growing. A JVM and Node.js grow
+    # into their heaps after each restart.
+    if not (service.sdk is GO and isinstance(service, Program)) and service.sdk not in (JAVA, TYPESCRIPT):
         yield "service_memory", service.process.resident_bytes()
 
 

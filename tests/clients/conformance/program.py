@@ -83,7 +83,7 @@ class Program:
         self._sandbox, self._cluster = sandbox, cluster
         self._route = self.network.proxy if is_proxied else lambda channel, port: port
 
-        self.port = free_port()
+        self.port = self.entry_port = free_port()
         self.url = f"http://127.0.0.1:{self._route('caller', self.port)}/serve"
         endpoints = [self._route("coordinator", node.ports[sdk.listener]) for node in cluster.nodes]
         self._environment = inherited_environment() | {
@@ -109,7 +109,7 @@ class Program:
     def post(self, path, headers=(), **fields):
         """Returns the program's JSON response. Raises OSError if the program dies first."""
         # Some languages sort the members of an object. A replayed step must have the same text in all of them.
-        response, body = request(self.port, "POST", path, json.dumps(fields, sort_keys=True).encode(),
+        response, body = request(self.entry_port, "POST", path, json.dumps(fields, sort_keys=True).encode(),
                                  {"Content-Type": "application/json", **dict(headers)})
         assert response.status == 200, f"{path} responded with status {response.status}: {body}; see {self.process.log}"
         return json.loads(body)

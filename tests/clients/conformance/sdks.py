@@ -52,9 +52,13 @@ JAVA_BANK = os.environ.get("VOW_JAVA_BANK", ROOT / "build/java/vow-conformance")
 JAVA = Sdk("Java", ("java", *JVM_FLAGS, "-cp", f"{JAVA_BANK}/*:{JAVA_BANK}/dependency/*", "vow.conformance.Bank"),
            is_stateless=True, quick_databases=("postgres",))
 
+TYPESCRIPT_BANK = os.environ.get("VOW_TYPESCRIPT_BANK", ROOT / "participant-sdk/typescript/build/conformance/bank.js")
+TYPESCRIPT = Sdk("Typescript", ("node", "--enable-source-maps", TYPESCRIPT_BANK), is_stateless=True)
+
 # These run only the scenarios in stateless/.
 STATELESS_SDKS = (
     Sdk("StatelessPython", (BUILD / "venv/bin/python", "-B", ROOT / "tests/clients/conformance/stateless/bank.py"),
         is_stateless=True, is_ambient=False),
     JAVA,
+    TYPESCRIPT,
 )

@@ -4,7 +4,7 @@
 #
 #   WORKLOAD          bank: transfers between databases
 #                     frameworks: transfers through Django, FastAPI, GORM and Asio, behind a retrying proxy
-#                     languages: transfers through C++, Go, Java, Python and Seata's client, from each initiator
+#                     languages: transfers through C++, Go, Java, Python, TypeScript and Seata's client, from each initiator
 #                     messages: transfers that publish messages, which two relays deliver to Kafka and over HTTP
 #                     snapshots: transfers in all SDKs and Seata XA, which the SDKs' snapshots and `vow dump` must see whole
 #                     disaster: transfers while all coordinator data is lost, and then restored by the runbook's commands
@@ -42,7 +42,7 @@
 # A run lasts until it has reached every given minimum. A list is separated by commas. By default, a workload gets every
 # fault that its guarantee covers, and every database but patroni, with these exceptions:
 #   frameworks  postgres and mysql
-#   languages   postgres and mysql; always includes Java and the agents
+#   languages   postgres and mysql; always includes Java, TypeScript and the agents
 #   messages    postgres, mysql and mariadb, at a rate of 10; each commit publishes at least 40 messages
 #   snapshots   postgres and mysql, at a rate of 20; always includes Java
 #   disaster    a rate of 20; needs at least four services
@@ -84,6 +84,7 @@ fi
 need_vow release
 if needs languages || needs snapshots; then build_seata_clients 2.6.0; fi
 if needs java; then build_java_programs vow-conformance; fi
+if needs typescript; then need_typescript_sdk; fi
 if needs frameworks; then
   if needs cpp; then need_program VOW_ASIO_BANK release examples/frameworks/asio/bank_asio; fi
   if needs go; then go build -C examples/frameworks/gorm -o "$PWD/build/clients/bank-gorm" .; fi

@@ -14,7 +14,7 @@
 #   chaos       25 minutes of transfers in every SDK and database, under kills and database failovers
 #   agents      20 minutes of the same with two agents; no branch may stay prepared for more than 15 s
 #   frameworks  15 minutes and 10,000 transactions through Django, FastAPI, GORM and Asio, under at least 100 kills
-#   languages   15 minutes and 5,000 transactions through Java, C++, Go and Python, under at least 100 faults
+#   languages   15 minutes and 5,000 transactions through all five languages, under at least 100 faults
 #   messages    15 minutes and 100,000 messages through Kafka and HTTP, under at least 100 faults
 #   snapshots   12 minutes, 2,000 snapshots and 20 restored dumps, under kills of services, leaders and databases
 #   disaster    12 minutes and 10 losses of all coordinator data, half of them without a backup, among the other faults

@@ -9,7 +9,7 @@
 #   --simulation    run only the deterministic simulator and the exhaustive explorer
 #   --asan          build with AddressSanitizer and UndefinedBehaviorSanitizer, and run the tests labelled `asan`
 #   --tsan          build with ThreadSanitizer, and run the tests labelled `tsan`
-#   --clients       run only the tests of conformance and of the Python, Go and Java clients; without --quick, they take
+#   --clients       run only the tests of conformance and of the SDKs other than C++; without --quick, they take
 #                   more than an hour
 #   --filter REGEX  build and run only the tests whose name matches
 #

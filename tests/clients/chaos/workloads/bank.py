@@ -10,7 +10,7 @@ from chaos.lock_time import lock_time, longest_prepared
 from chaos.nemesis import inject_faults
 from chaos.system import System, describe
 from conformance.program import ACCOUNTS, Database, Program
-from conformance.sdks import JAVA, PYTHON, STATELESS_SDKS
+from conformance.sdks import JAVA, PYTHON, STATELESS_SDKS, TYPESCRIPT
 from conformance.transfers import Transfer
 
 # The branches of a dead process keep their rows locked for a while. With few accounts, that would stop the load.
@@ -44,7 +44,7 @@ class Bank:
         for sdk, server in placements:
             database = Database(server)
             add_accounts(database)
-            program = Program(sandbox, sdk, system.cluster, database, self._environment, is_proxied=False)
+            program = self._program_type(sdk)(sandbox, sdk, system.cluster, database, self._environment, is_proxied=False)
             system.services.append(program)
 
         if options.agents:
@@ -74,7 +74,10 @@ class Bank:
 
     def _stateless_sdks(self, options):
         """Returns those that join the agents. The reference participant needs the packages of the Python SDK."""
-        return STATELESS_SDKS if PYTHON in options.sdks else [JAVA]
+        return STATELESS_SDKS if PYTHON in options.sdks else [JAVA, TYPESCRIPT]
+
+    def _program_type(self, sdk):
+        return Program
 
     def _place(self, sdks, servers):
         """Returns the SDK and the server of each service."""

@@ -1,4 +1,4 @@
-"""Transfers through Seata's Java client and the four SDKs, from each of them as the initiator."""
+"""Transfers through Seata's Java client and the five SDKs, from each of them as the initiator."""
 import collections
 import functools
 import random
@@ -7,13 +7,14 @@ from concurrent.futures import ThreadPoolExecutor
 from chaos.faults import one_round
 from chaos.history import Operation
 from chaos.lock_time import lock_time
+from chaos.serverless import ServerlessProgram
 from chaos.system import describe
 from chaos.workloads.bank import Bank, add_accounts, choose_account
-from conformance.sdks import JAVA
+from conformance.sdks import JAVA, TYPESCRIPT
 from conformance.transfers import Transfer
 from mixed.java import SEATA, TIMEOUT_MS, JavaDatabase, JavaProgram
 
-# There are ten services to kill, but only one leader.
+# There are twelve services to kill, but only one leader.
 REPEATS = {"service_kill": 8, "service_pause": 2, "leader_kill": 2}
 # These failovers need the adapters of Vow's SDKs, which the Java bank lacks. ../README.md has the reasons.
 BEYOND_SEATA = ("read_only", "renamed", "cancelled_waits", "killed_waits", "crashed_waits")
@@ -57,7 +58,10 @@ class Languages(Bank):
         return Operation(kind, services, transfer.modes, functools.partial(self._run, send, transfer, fails))
 
     def _stateless_sdks(self, options):
-        return [JAVA]
+        return [JAVA, TYPESCRIPT]
+
+    def _program_type(self, sdk):
+        return ServerlessProgram if sdk is TYPESCRIPT else super()._program_type(sdk)
 
     def _choose_services(self, chooser, account):
         """Returns one service of each client, or any two, in the order of the calls."""
@@ -82,9 +86,10 @@ class Languages(Bank):
         committed = [operation for operation in history.operations if operation.outcome == "committed"]
         return super().statistics(history) | {
             "committed_by_kind": collections.Counter(sorted(operation.kind for operation in committed)),
-            "committed_in_four_languages": sum(len(operation.services) > 2 for operation in committed),
-            "committed_with_java_called": sum(any(service.sdk is JAVA for service in operation.services[1:])
-                                              for operation in committed),
+            "committed_in_five_languages": sum(len(operation.services) > 2 for operation in committed),
+            "committed_by_callee": collections.Counter(sorted(
+                service.sdk.name.lower() for operation in committed for service in operation.services[1:])),
+            "freezes": sum(service.freezes for service in self._services if service.sdk is TYPESCRIPT),
             "kills_by_target": collections.Counter(sorted(injection.target for injection in history.kills()))}
 
 

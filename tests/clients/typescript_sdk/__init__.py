@@ -1,0 +1,1 @@
+"""The TypeScript SDK's own tests."""

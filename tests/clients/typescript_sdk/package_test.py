@@ -1,0 +1,97 @@
+"""Runs the checks of participant-sdk/typescript against private database servers."""
+import json
+import os
+import shutil
+import subprocess
+import unittest
+
+from processes import ROOT
+from servers import SERVICE, VOW, Mysql, Postgres, Sandbox
+
+SOURCES = ROOT / "participant-sdk/typescript"
+# `./dev nightly libraries` selects a copy with the newest libraries.
+PACKAGE = os.environ.get("VOW_TYPESCRIPT_SDK", SOURCES)
+
+QUICK = "VOW_QUICK" in os.environ
+nightly = unittest.skipIf(QUICK, "nightly")
+
+VITEST_SETUP = """
+import { startCluster } from "vow-sdk/testing";
+
+export default async function setup() {
+  const cluster = await startCluster({ databases: { orders: process.env.POSTGRES_URL! } });
+  return cluster.stop;
+}
+"""
+
+VITEST_TEST = """
+import pg from "pg";
+import { expect, test } from "vitest";
+import { transaction, waitForOutcome } from "vow-sdk";
+import { enlistPostgres } from "vow-sdk/pg";
+
+test("commits in two phases", async () => {
+  const pool = enlistPostgres("orders", new pg.Pool({ connectionString: process.env.POSTGRES_URL }));
+  const xid = await transaction("test", (tx) => pool.query("insert into item values ('a', 1)").then(() => tx.xid()));
+
+  expect(await waitForOutcome(xid, 5000)).toBe("committed");
+  await pool.end();
+});
+"""
+
+
+class TypescriptSdk(unittest.TestCase):
+    def setUp(self):
+        self.sandbox = self.enterContext(Sandbox(self._testMethodName))
+        self.environment = os.environ | {"VOW_BINARY": str(VOW), "CHECKPOINT_DISABLE": "1"}
+
+    def npm(self, directory, *arguments):
+        result = subprocess.run(["npm", *arguments], cwd=directory, env=self.environment, stdout=subprocess.PIPE,
+                                stderr=subprocess.STDOUT, text=True, timeout=900, check=False)
+        if result.returncode != 0:
+            self.fail(f"npm {' '.join(map(str, arguments))} failed:\n{result.stdout[-20_000:]}")
+
+    def start_databases(self, *server_types):
+        for server_type in server_types:
+            server = server_type(self.sandbox, durable=True)
+            server.create("shop")
+            server.query("shop", "CREATE TABLE item (name varchar(40) PRIMARY KEY, quantity int NOT NULL)")
+            self.environment[f"{server.name.upper()}_URL"] = server.url("shop", SERVICE)
+
+    def test_format(self):
+        self.npm(PACKAGE, "run", "lint")
+
+    def test_libraries_and_frameworks(self):
+        self.start_databases(Postgres, Mysql)
+        if not QUICK:
+            self.environment["TRANSACTIONS"] = "10000"
+        self.npm(PACKAGE, "test")
+
+    @nightly
+    def test_prisma_6(self):
+        copy = self.sandbox.directory() / "typescript"
+        shutil.copytree(SOURCES, copy, ignore=shutil.ignore_patterns("node_modules", "build", "client"))
+        shutil.copy(SOURCES.parent / "vectors.json", copy.parent)
+        self.npm(copy, "install", "--save-dev", *(f"{name}@6.19" for name in ("prisma", "@prisma/client", "@prisma/adapter-pg")))
+
+        # This version requires a URL in the schema, and would download a program that it does not need here.
+        schema = copy / "tests/prisma/schema.prisma"
+        schema.write_text(schema.read_text().replace('"postgresql"', '"postgresql"\n  url = env("POSTGRES_URL")'))
+        self.environment["PRISMA_SCHEMA_ENGINE_BINARY"] = shutil.which("false")
+
+        self.start_databases(Postgres, Mysql)
+        self.npm(copy, "test")
+
+    @nightly
+    def test_packed_sdk_with_vitest_and_only_one_driver(self):
+        project = self.sandbox.directory()
+        self.npm(PACKAGE, "pack", "--pack-destination", project)
+        (project / "package.json").write_text(json.dumps({"private": True, "type": "module"}))
+        self.npm(project, "install", *project.glob("*.tgz"), "pg", "vitest@4")
+
+        (project / "setup.ts").write_text(VITEST_SETUP)
+        (project / "orders.test.ts").write_text(VITEST_TEST)
+        (project / "vitest.config.js").write_text('export default { test: { globalSetup: "./setup.ts" } };')
+
+        self.start_databases(Postgres)
+        self.npm(project, "exec", "--", "vitest", "run")
