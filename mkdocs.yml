@@ -55,6 +55,7 @@ nav:
       - Python: get-started/python.md
       - Go: get-started/go.md
       - Java: get-started/java.md
+      - TypeScript: get-started/typescript.md
       - C++: get-started/cpp.md
   - Concepts:
       - concepts/README.md
@@ -102,6 +103,10 @@ nav:
           - develop/java/seata-quick-start.md
           - develop/java/connecting.md
           - develop/java/migrating-from-seata.md
+      - TypeScript:
+          - develop/typescript/README.md
+          - develop/typescript/databases.md
+          - develop/typescript/configuration.md
       - C++:
           - develop/cpp/README.md
           - develop/cpp/linking.md
@@ -166,6 +171,7 @@ nav:
       - Python SDK: repository/participant-sdk/python/README.md
       - Go SDK: repository/participant-sdk/go/README.md
       - Java SDK: repository/participant-sdk/java/README.md
+      - TypeScript SDK: repository/participant-sdk/typescript/README.md
       - C++ SDK: reference/cpp-sdk.md
       - reference/http-api.md
       - reference/saga-definitions.md

@@ -1,6 +1,7 @@
 """Compares the table in docs/reference/supported-libraries.md with the versions that the tests run.
 
-`./dev nightly libraries` installs the newest releases, selects them with VOW_SDK_PYTHON and GOWORK, and runs the tests first.
+`./dev nightly libraries` installs the newest releases, selects them with VOW_SDK_PYTHON, GOWORK and VOW_TYPESCRIPT_SDK, and
+runs the tests first.
 """
 import argparse
 import functools
@@ -15,6 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from processes import BUILD, ROOT
+from typescript_sdk.package_test import OLDEST_PRISMA
 
 PAGE = ROOT / "docs/reference/supported-libraries.md"
 PYTHON_SDK = ROOT / "participant-sdk/python"
@@ -125,6 +127,17 @@ def java_versions(name):
     return Versions(versions)
 
 
+def node_versions(package):
+    def locked(directory):
+        entry = json.loads((Path(directory) / "package-lock.json").read_text())["packages"].get(f"node_modules/{package}")
+        if not entry:
+            raise NotCovered("the tests of the TypeScript SDK do not depend on it")
+        return entry["version"]
+
+    pinned, newest = locked(ROOT / "participant-sdk/typescript"), locked(os.environ["VOW_TYPESCRIPT_SDK"])
+    return Versions([pinned, newest, *([OLDEST_PRISMA] if package == "@prisma/client" else [])])
+
+
 def debian_versions(package):
     if not re.search(rf"[ (]{re.escape(package)}\s", (ROOT / "tools/dev/packages.sh").read_text()):
         raise NotCovered(f"no check installs {package}")
@@ -139,6 +152,8 @@ def find_versions(row):
         return python_versions(row.name)
     if row.language == "Go":
         return go_versions(row.name)
+    if row.language == "Node.js":
+        return node_versions(row.name)
     if row.name in DEBIAN_PACKAGES:
         return debian_versions(DEBIAN_PACKAGES[row.name])
     if row.name == "MySQL":
@@ -172,13 +187,15 @@ def verify_row(row):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("action", choices=["python-packages", "go-modules", "verify"])
+    parser.add_argument("action", choices=["python-packages", "go-modules", "node-packages", "verify"])
     action = parser.parse_args().action
 
     if action == "python-packages":
         print(*python_packages(), sep="\n")
     elif action == "go-modules":
         print(*(row.name for row in read_table() if row.language == "Go"), sep="\n")
+    elif action == "node-packages":
+        print(*(row.name for row in read_table() if row.language == "Node.js"), sep="\n")
     else:
         errors = [f"{PAGE.relative_to(ROOT)}: {row.name}: {error}" for row in read_table() for error in verify_row(row)]
         sys.exit("\n".join(errors) or None)

@@ -11,7 +11,7 @@ from page import ROOT, Failure
 
 CONTEXT = Path(__file__).parent / "context"
 TESTED_CODE = ("examples", "tests", "participant-sdk/go/integration", "participant-sdk/python/tests")
-SUFFIXES = {"python": (".py",), "go": (".go",), "java": (".java",), "cpp": (".cc", ".h")}
+SUFFIXES = {"python": (".py",), "go": (".go",), "java": (".java",), "typescript": (".ts",), "cpp": (".cc", ".h")}
 
 
 def without_indentation(text):
@@ -64,6 +64,22 @@ def check_java(fragments, _, directory):
 
     libraries = toolchains.JAVA_BUILD / "vow-tests/dependency/*"
     status, output = toolchains.run(["javac", "-proc:none", "-cp", libraries, *directory.glob("*.java")], directory)
+    if status != 0:
+        raise Failure(output)
+
+
+def check_typescript(fragments, _, directory):
+    toolchains.write_npm_package(directory)
+    (directory / "common.ts").write_text(context_of("common", "typescript"))
+
+    # Each fragment is a module whose line numbers are those of the page.
+    for page, blocks in fragments.items():
+        for block in blocks:
+            line = line_of(block)[1]
+            (directory / f"{page.key}_line{line}.ts").write_text("\n" * (line - 1) + block.text + "export {};\n")
+
+    flags = ["--noEmit", "--strict", "--skipLibCheck", "--experimentalDecorators", "--module", "node20", "--types", "node"]
+    status, output = toolchains.run(["node_modules/.bin/tsc", *flags, *directory.glob("*.ts")], directory)
     if status != 0:
         raise Failure(output)
 
@@ -190,6 +206,7 @@ def check(pages, language, options, directory):
     """Returns the number of fragments that needed the compiler. Raises Failure if one is wrong."""
     fragments = {page: blocks for page in pages if (blocks := fragments_of(page, language))}
     if fragments:
-        checker = {"python": check_python, "go": check_go, "java": check_java, "cpp": check_cpp}[language]
+        checker = {"python": check_python, "go": check_go, "java": check_java, "typescript": check_typescript,
+                   "cpp": check_cpp}[language]
         checker(fragments, options, directory)
     return sum(map(len, fragments.values()))

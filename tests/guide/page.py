@@ -7,7 +7,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tests/clients"))  # for its private servers
 
-TABS = {"**Python**": "python", "**Go**": "go", "**Java**": "java", "**C++**": "cpp"}
+TABS = {"**Python**": "python", "**Go**": "go", "**Java**": "java", "**TypeScript**": "typescript", "**C++**": "cpp"}
 LANGUAGES = tuple(TABS.values())
 DIRECTORIES = ("docs/get-started", "docs/concepts", "docs/develop")
 # tests/package and tests/release run these pages, which build and install Vow itself.

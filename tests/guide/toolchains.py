@@ -9,6 +9,7 @@ from page import ROOT
 VENV = ROOT / "build/clients/venv"
 GO_SDK = ROOT / "participant-sdk/go"
 JAVA_BUILD = ROOT / "build/java"
+TYPESCRIPT_SDK = ROOT / "participant-sdk/typescript"
 
 
 def write_go_module(directory):
@@ -17,6 +18,17 @@ def write_go_module(directory):
     module = re.sub(r"^module .*", "module shop", module).replace("=> ..", f"=> {GO_SDK}")
     (directory / "go.mod").write_text(module)
     shutil.copy(GO_SDK / "integration/go.sum", directory)
+
+
+def write_npm_package(directory):
+    """Makes the directory a package with the SDK and the dependencies of the SDK's tests."""
+    (directory / "package.json").write_text('{"type": "module"}')
+    modules = directory / "node_modules"
+    modules.mkdir()
+
+    (modules / "vow-sdk").symlink_to(TYPESCRIPT_SDK)
+    for module in (TYPESCRIPT_SDK / "node_modules").iterdir():
+        (modules / module.name).symlink_to(module)
 
 
 def cpp_compiler():
@@ -47,6 +59,8 @@ def install(language, options, programs, directory):
         write_go_module(directory)
     elif language == "java":
         (directory / "lib").symlink_to(JAVA_BUILD / "vow-conformance/dependency")
+    elif language == "typescript":
+        write_npm_package(directory)
     elif language == "cpp":
         variables |= cpp_environment(options.prefix, directory)
         for name in ("g++", "c++"):

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Runs the tests of the Python and Go SDKs with the newest release of each library, and verifies
+# Runs the tests of the Python, Go and TypeScript SDKs with the newest release of each library, and verifies
 # docs/reference/supported-libraries.md. The newest releases are installed in build/libraries.
 
 # shellcheck source=tools/dev/languages.sh
@@ -15,10 +15,11 @@ check_libraries() {
   need_python_sdk test
   need_go
   need_mysql
-  install_newest_python_libraries && select_newest_go_libraries || return
+  install_newest_python_libraries && select_newest_go_libraries && install_newest_node_libraries || return
 
   export VOW_SDK_PYTHON=$libraries_dir/venv/bin/python GOWORK=$libraries_dir/go/go.work
-  ./dev test --clients --filter 'PythonSdk\.test_pytest|GoSdk\.test_with_race_detector' || status=1
+  export VOW_TYPESCRIPT_SDK=$libraries_dir/sdk/typescript
+  ./dev test --clients --filter 'PythonSdk\.test_pytest|GoSdk\.test_with_race_detector|TypescriptSdk\.test_libraries' || status=1
   libraries_table verify || status=1
   return "$status"
 }
@@ -48,4 +49,18 @@ select_newest_go_libraries() {
   run_logged "go mod init" "$dir.log" go -C "$dir" mod init newest &&
     run_logged "go get" "$dir.log" go -C "$dir" get "${modules[@]/%/@latest}" &&
     run_logged "go work init" "$dir.log" go -C "$dir" work init . "${sdk_modules[@]}"
+}
+
+# Builds a copy of the SDK with conda-forge's Node.js, because the newest releases of some libraries reject Node.js 20.
+install_newest_node_libraries() {
+  local sdk=$libraries_dir/sdk/typescript packages
+  need_conda_environment "$libraries_dir/node" nodejs
+  PATH=$libraries_dir/node/bin:$PATH
+  mapfile -t packages < <(libraries_table node-packages)
+
+  info "installing the newest Node.js libraries"
+  rm -rf "$libraries_dir/sdk" && mkdir -p "$libraries_dir/sdk"
+  tar -c -C participant-sdk --exclude node_modules typescript vectors.json | tar -x -C "$libraries_dir/sdk"
+  run_logged "npm install" "$sdk.log" npm --prefix "$sdk" install --save-dev "${packages[@]/%/@latest}" &&
+    run_logged "building the TypeScript SDK" "$sdk.log" npm --prefix "$sdk" run build
 }

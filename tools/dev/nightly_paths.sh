@@ -5,7 +5,7 @@
 # tests/lint/dev_test verifies that every path exists, and that every source of the product has a check that runs it.
 
 cpp_sdk=participant-sdk/cpp
-other_sdks="participant-sdk/go participant-sdk/python"
+other_sdks="participant-sdk/go participant-sdk/python participant-sdk/typescript"
 chaos=tests/clients/chaos
 consensus="coordinator/raft coordinator/node coordinator/cluster storage"
 commit_protocol="coordinator/state/txn coordinator/state/machine coordinator/service/txn coordinator/service/delivery

@@ -29,7 +29,7 @@ THEME_FILES = {"assets/site.css": "tools/docs/site.css", "assets/icon.svg": "coo
 INDENT = "    "
 
 LIST_ITEM = re.compile(r" *([-*]|\d+\.) +")
-TAB_LABEL = re.compile(r"\*\*(Python|Go|Java|C\+\+)\*\*")
+TAB_LABEL = re.compile(r"\*\*(Python|Go|Java|TypeScript|C\+\+)\*\*")
 CALLOUT = re.compile(r"( *)> \[!(NOTE|TIP|WARNING)\]")
 FILE_NAME = re.compile(r"(?<=\n\n)`([^`\s]+)`:\n\n(```\w+)$", re.MULTILINE)
 # Remedies are also printed in terminals, so they name pages by their paths.

@@ -36,7 +36,11 @@ export function publish(resource: string, message: Message): Promise<string> {
       await tables.lockKey(topic, key);
     }
 
-    // The relay holds back a message with an xid until the coordinator has finished that transaction.
+    // The relay holds back a message with an xid until the coordinator has finished that transaction. Only PostgreSQL's
+    // prepare can add the xid later.
+    if (branch.database.dialect === "mysql") {
+      await transaction.xidForBegin();
+    }
     const xid = transaction.knownXid && (await transaction.requireXid());
     branch.hasMessagesWithoutXid ||= xid === undefined;
 

@@ -102,6 +102,7 @@ for (const database of databases) {
 
     test("statements that need a real commit", async () => {
       await isRejected(5004, /COMMIT/, () => database.query("select ';'; /* ' */ commit"));
+      await isRejected(5004, /not run BEGIN/, () => database.query("begin").then(() => database.query("rollback")));
       await isRejected(5004, /released before/, () => database.query("select pg_advisory_lock(1), get_lock('a', 0)"));
       await isRejected(5004, /read-only/, () => inSession("start transaction read only", "delete from item"));
     });

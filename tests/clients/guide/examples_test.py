@@ -1,4 +1,4 @@
-"""Runs the documentation's examples in Python, Go and Java. tests/guide/README.md has the rules."""
+"""Runs the documentation's examples in all languages but C++. tests/guide/README.md has the rules."""
 import os
 import subprocess
 import sys
@@ -56,3 +56,8 @@ class Java(Examples, unittest.TestCase):
     @unittest.skipIf(QUICK, "nightly")
     def test_examples(self):
         super().test_examples()
+
+
+class Typescript(Examples, unittest.TestCase):
+    language = "typescript"
+    mistakes = ("noSuchMethod",)

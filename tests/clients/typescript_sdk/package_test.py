@@ -12,6 +12,8 @@ SOURCES = ROOT / "participant-sdk/typescript"
 # `./dev nightly libraries` selects a copy with the newest libraries.
 PACKAGE = os.environ.get("VOW_TYPESCRIPT_SDK", SOURCES)
 
+OLDEST_PRISMA = "6.19"
+
 QUICK = "VOW_QUICK" in os.environ
 nightly = unittest.skipIf(QUICK, "nightly")
 
@@ -68,11 +70,12 @@ class TypescriptSdk(unittest.TestCase):
         self.npm(PACKAGE, "test")
 
     @nightly
-    def test_prisma_6(self):
+    def test_oldest_prisma(self):
         copy = self.sandbox.directory() / "typescript"
         shutil.copytree(SOURCES, copy, ignore=shutil.ignore_patterns("node_modules", "build", "client"))
         shutil.copy(SOURCES.parent / "vectors.json", copy.parent)
-        self.npm(copy, "install", "--save-dev", *(f"{name}@6.19" for name in ("prisma", "@prisma/client", "@prisma/adapter-pg")))
+        packages = ("prisma", "@prisma/client", "@prisma/adapter-pg")
+        self.npm(copy, "install", "--save-dev", *(f"{name}@{OLDEST_PRISMA}" for name in packages))
 
         # This version requires a URL in the schema, and would download a program that it does not need here.
         schema = copy / "tests/prisma/schema.prisma"

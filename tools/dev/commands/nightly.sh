@@ -10,7 +10,7 @@
 #   heavy       the tests labelled `full`: all ways to link the installed SDK, and the complete crash matrix
 #   console     the web console in Chromium
 #   clients     all tests of clients in other languages, against the optimized build
-#   libraries   the tests of the Python and Go SDKs with the newest libraries, and the table of supported ones
+#   libraries   the tests of three SDKs with the newest libraries, and the table of supported ones
 #   chaos       25 minutes of transfers in every SDK and database, under kills and database failovers
 #   agents      20 minutes of the same with two agents; no branch may stay prepared for more than 15 s
 #   frameworks  15 minutes and 10,000 transactions through Django, FastAPI, GORM and Asio, under at least 100 kills

@@ -7,7 +7,8 @@
 #   debian13   the same for Debian 13; needs Docker
 #   image      the container image as an archive; needs Docker
 #   chart      the Helm chart; needs Helm, or micromamba to install it
-#   sdks       the wheel of the Python SDK, the source of the Go SDK, and a Maven repository with the Java SDK
+#   sdks       the wheel of the Python SDK, the source of the Go SDK, a Maven repository with the Java SDK, and the
+#              npm package of the TypeScript SDK
 #
 # The files are for this machine's architecture. Vow is compiled twice: in build/release for the first two parts, and in
 # Docker for the next two. VOW_BINARY names the binary for the archive, instead of building it.
@@ -42,6 +43,7 @@ check_versions() {
   expect_version_in docker/helm/shop/values.yaml '  vow: vow:'
   expect_version_in participant-sdk/python/pyproject.toml 'version = "'
   expect_version participant-sdk/java/pom.xml "$(sed -n 's|^  <version>\(.*\)</version>|\1|p' participant-sdk/java/pom.xml)"
+  expect_version_in participant-sdk/typescript/package.json '  "version": "'
   # The Go module has no version other than its tag.
   for tag in $(git tag --points-at HEAD 'v*' 'participant-sdk/go/v*' 2>/dev/null); do
     expect_version "the tag $tag" "${tag##*v}"
@@ -124,6 +126,10 @@ release_sdks() {
   find "$java" -name 'maven-metadata.xml*' -delete # They have the time of the build.
   cp LICENSE "$java"
   pack "vow-java-$version" "vow-java-$version.tar.gz"
+
+  rm -rf participant-sdk/typescript/dist # It may have the output of deleted sources.
+  need_typescript_sdk || exit 1
+  run_logged "npm pack" build/npm.log npm pack ./participant-sdk/typescript --pack-destination "$dist" || exit 1
 }
 
 need_helm() {
@@ -144,7 +150,7 @@ need_tools_of() { # PART
     archive | debian12) need_debian12 "$1" ;;
     debian13 | image) need_docker ;;
     chart) need_helm ;;
-    sdks) need_packages_of python java ;;
+    sdks) need_packages_of python java && need_node ;;
   esac
 }
 

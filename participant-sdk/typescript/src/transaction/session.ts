@@ -37,6 +37,7 @@ export class Session {
   readonly #queue = new Queue();
 
   #open: LibraryTransaction | undefined;
+  #hasEverBegun = false;
   #isReadOnly = false;
   #isReleased = false;
 
@@ -103,6 +104,7 @@ export class Session {
         return undefined;
       case "commit":
       case "rollback":
+        this.#requireBegin(statement.kind);
         await this.#end(statement.kind);
         return undefined;
     }
@@ -120,11 +122,22 @@ export class Session {
       throw errors.badOptions(`a second BEGIN on one connection to ${this.#resource}`, "use a savepoint instead");
     }
 
+    this.#hasEverBegun = true;
     this.#setModes(modes);
     await this.#whenNoSessionIsOpen(() => {
       this.#open = new LibraryTransaction();
       this.#transaction.openSessions.set(this.#branch, this.#open);
     });
+  }
+
+  /** The application may believe that this ends earlier writes, as after a BEGIN through the pool's query(). */
+  #requireBegin(kind: "commit" | "rollback"): void {
+    if (!this.#hasEverBegun && this.#branch.isUsed) {
+      throw errors.badOptions(
+        `cannot run ${kind.toUpperCase()} on a connection to ${this.#resource} that has not run BEGIN`,
+        "take one connection from the pool for BEGIN, the statements and the end; or remove BEGIN and the end",
+      );
+    }
   }
 
   #setModes({ isolation, isReadOnly = false }: Modes): void {

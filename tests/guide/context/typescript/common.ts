@@ -1,0 +1,54 @@
+// The names that the documentation's fragments may use without declaring them.
+import type { INestApplication } from "@nestjs/common";
+import type { NodePgDatabase } from "drizzle-orm/node-postgres";
+import { pgTable, text } from "drizzle-orm/pg-core";
+import type { Express } from "express";
+import type { FastifyInstance } from "fastify";
+import type { Hono } from "hono";
+import type { Pool } from "pg";
+import type * as vow from "vow-sdk";
+
+const purchaseTable = pgTable("purchase", { item: text() });
+
+declare global {
+  const afterCommit: typeof vow.afterCommit;
+  const currentTransaction: typeof vow.currentTransaction;
+  const once: typeof vow.once;
+  const publish: typeof vow.publish;
+  const Server: typeof vow.Server;
+  const startSaga: typeof vow.startSaga;
+  const transaction: typeof vow.transaction;
+  const withoutTransaction: typeof vow.withoutTransaction;
+  const wrapFetch: typeof vow.wrapFetch;
+  const middleware: typeof import("vow-sdk/express").middleware;
+
+  const DataSource: typeof import("typeorm").DataSource;
+  const drizzle: typeof import("drizzle-orm/node-postgres").drizzle;
+  const knex: typeof import("knex").knex;
+  const Kysely: typeof import("kysely").Kysely;
+  const PostgresDialect: typeof import("kysely").PostgresDialect;
+  const PrismaClient: new (options: { adapter: object }) => object;
+
+  const expressApp: Express;
+  const fastifyApp: FastifyInstance;
+  const honoApp: Hono;
+  const nestApp: INestApplication;
+
+  const call: ReturnType<typeof vow.wrapFetch>;
+  const db: NodePgDatabase;
+  const incoming: vow.IncomingRequest;
+  const items: string[];
+  const messageId: string;
+  const pool: Pool;
+  const purchases: typeof purchaseTable;
+  const subscription: object;
+  const token: string;
+  const trusted: ReturnType<typeof vow.trustHeader>;
+
+  function charge(subscription: object): Promise<number>;
+  function createOrder(): Promise<object>;
+  function handleAndBuffer(): Promise<vow.HandlerResult>;
+  function reserve(item: string): Promise<void>;
+  function send(headers: Record<string, string>): Promise<{ status: number; headers: Record<string, string> }>;
+  function sendReceipt(subject: object): Promise<void>;
+}
