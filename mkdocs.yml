@@ -119,6 +119,7 @@ nav:
           - repository/examples/README.md
           - Orders and payments: repository/examples/order-payment/README.md
           - Spring Boot: repository/examples/order-payment/billing-java/README.md
+          - Fastify: repository/examples/order-payment/loyalty-typescript/README.md
           - Frameworks: repository/examples/frameworks/README.md
           - Sagas: repository/examples/sagas/README.md
   - Operate:

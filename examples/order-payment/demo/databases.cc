@@ -100,7 +100,10 @@ class LocalDatabases final : public Databases {
     urls_.push_back(create(is_mixed ? "mariadb" : kind, "inventory"));
     urls_.push_back(create(is_mixed ? "postgres" : kind, "payments"));
     urls_.push_back(create(is_mixed ? "sqlite" : kind, "orders"));
-    if (with_billing) billing_ = create_billing();
+    if (with_billing) {
+      billing_ = create_billing();
+      urls_.push_back(create_postgres());
+    }
   }
 
  private:
@@ -155,6 +158,7 @@ Totals Databases::totals() const {
   for (const auto& row : query(orders(), "SELECT id FROM purchase")) result.orders.insert(row.at(0));
   if (billing_.empty()) return result;
 
+  result.points = query_integer(loyalty(), "SELECT COALESCE(SUM(points), 0) FROM reward");
   result.invoiced = query_integer(billing_, "SELECT COALESCE(SUM(amount), 0) FROM invoice");
   for (const auto& row : query(billing_, "SELECT order_id FROM invoice")) result.invoices.insert(row.at(0));
   return result;

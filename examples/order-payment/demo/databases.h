@@ -23,6 +23,7 @@ struct Sums {
 
 struct Totals : Sums {
   std::int64_t invoiced = 0;       // sum of all invoices, in cents
+  std::int64_t points = 0;         // sum of all rewards
   std::set<std::string> orders;    // order ids
   std::set<std::string> invoices;  // their order ids
 };
@@ -35,6 +36,7 @@ class Databases {
   [[nodiscard]] const std::string& inventory() const { return urls_.at(0); }
   [[nodiscard]] const std::string& payments() const { return urls_.at(1); }
   [[nodiscard]] const std::string& orders() const { return urls_.at(2); }
+  [[nodiscard]] const std::string& loyalty() const { return urls_.at(3); }  // only together with billing
   [[nodiscard]] const std::vector<std::string>& urls() const { return urls_; }
   // Returns the URL of the billing database, or an empty string. It has none of Vow's tables, so urls() omits it.
   [[nodiscard]] const std::string& billing() const { return billing_; }
@@ -58,7 +60,7 @@ class Databases {
 };
 
 // Creates databases of `kind`: "sqlite", "postgres", "mariadb", "mysql", or "mixed" for one each of the first
-// three. The billing database is always PostgreSQL. The returned object owns any servers that it starts.
+// three. Billing and loyalty always use PostgreSQL. The returned object owns any servers that it starts.
 [[nodiscard]] std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& dir,
                                                         bool with_billing);
 

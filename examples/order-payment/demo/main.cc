@@ -54,6 +54,8 @@ Options parse(int argc, char** argv) {
       options.config.programs[arg.substr(2)] = value();
     } else if (arg == "--billing") {
       options.config.billing_jar = value();
+    } else if (arg == "--loyalty") {
+      options.config.loyalty_script = value();
     } else if (arg == "--seed") {
       options.config.seed = std::strtoull(value().c_str(), nullptr, 10);
     } else if (arg == "--json") {
@@ -158,6 +160,7 @@ int run_demo(int argc, char** argv) {
     fmt::print("The {} service is {}\n", service, program);
   }
   if (config.has_billing()) fmt::print("The billing service is {}\n", config.billing_jar);
+  if (config.has_billing()) fmt::print("The loyalty service is {}\n", config.loyalty_script);
 
   std::optional<Outcome> baseline;
   if (options.compare) baseline = run_baseline(config);

@@ -47,6 +47,7 @@ Scenario::Scenario(const Config& config, Reporter& reporter)
                               .charges = config_.charges,
                               .programs = config_.programs,
                               .billing_jar = config_.billing_jar,
+                              .loyalty_script = config_.loyalty_script,
                               .seata_coordinators = cluster_ ? cluster_->seata_metadata_addresses() : "",
                               .agent_serves_payments = config_.agent_serves_payments()},
                 initial_stock);
@@ -65,7 +66,8 @@ Outcome Scenario::run_all() {
   delay_response();
   kill_initiator();
   if (config_.has_billing()) kill_billing();
-  if (config_.has_billing()) kill_billing_under_load();
+  if (config_.has_billing()) kill_under_load(Service::billing);
+  if (config_.has_billing()) kill_under_load(Service::loyalty);
   if (cluster_) publish_payments();
   if (cluster_) deliver_orders();
   if (cluster_) approve_order();
@@ -92,11 +94,11 @@ void Scenario::place_orders() {
   reporter_.print(
       "Each order deducts one unit of tea from the inventory, charges the customer 3 cents and is");
   reporter_.print(fmt::format("recorded, across {0} services and {0} databases ({1}).",
-                              config_.has_billing() ? "four" : "three", config_.database));
+                              config_.has_billing() ? "five" : "three", config_.database));
   if (config_.has_billing()) {
+    reporter_.print("Orders (Go) calls inventory (C++), billing (Java, with Seata's client) and loyalty");
     reporter_.print(
-        "Orders (Go) calls inventory (C++) and billing (Java, with Seata's client) in one transaction.");
-    reporter_.print("Billing writes an invoice and calls payments (Python).");
+        "(TypeScript) in one transaction. Billing writes an invoice and calls payments (Python).");
   }
 
   if (cluster_) {
@@ -278,14 +280,16 @@ void Scenario::kill_billing() {
 }
 
 // This is separate from the random kills, because the startup of a JVM would take most of their time.
-void Scenario::kill_billing_under_load() {
-  reporter_.section("Kill the billing service under load");
+void Scenario::kill_under_load(Service service) {
+  const std::string name = Shop::names[static_cast<std::size_t>(service)];
+  reporter_.section(fmt::format("Kill the {} service under load", name));
+
   const auto restart = [&](const Traffic&) {
     std::this_thread::sleep_for(random_delay(1000, 2000));
-    shop_->restart(Service::billing);
-    reporter_.print("billing killed (SIGKILL) and restarted");
+    shop_->restart(service);
+    reporter_.print(name + " killed (SIGKILL) and restarted");
   };
-  run_traffic("busy", 3s, restart, {.timeout = 200s});
+  run_traffic("busy-" + name, 3s, restart, {.timeout = 200s});
 }
 
 void Scenario::publish_payments() {
@@ -506,6 +510,8 @@ void Scenario::verify_invoices() {
                    "every order has its invoice, and every invoice its order",
                    fmt::format("{} invoices for {} cents, {} orders for {} cents", now.invoices.size(),
                                now.invoiced, now.orders.size(), now.revenue));
+  reporter_.expect(now.points == now.revenue, "every cent of an order has earned one loyalty point",
+                   fmt::format("{} points for {} cents", now.points, now.revenue));
 
   // Seata's client confirms a commit before it deletes the undo record, so a killed client leaves such records.
   const std::uint16_t port = cluster_->http_port(cluster_->leader());

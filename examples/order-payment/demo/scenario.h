@@ -27,6 +27,7 @@ struct Config {
   std::string dir;
   std::map<std::string, std::string> programs;  // see Shop::Options
   std::string billing_jar;                      // the Java service, which only the orders service in Go calls
+  std::string loyalty_script;                   // the Node.js service, which runs together with billing
 
   [[nodiscard]] bool has_billing() const { return !billing_jar.empty(); }
   // Returns whether payments uses PostgreSQL or MySQL. No agent can finish the branches of MariaDB or SQLite.
@@ -87,7 +88,7 @@ class Scenario {
   void pause_lock_holder();
   void kill_initiator();
   void kill_billing();
-  void kill_billing_under_load();
+  void kill_under_load(Shop::Service service);
   void kill_at_random();
   void verify_databases();
   void verify_snapshots();

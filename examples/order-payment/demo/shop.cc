@@ -42,6 +42,7 @@ Shop::Shop(const std::string& dir, const Databases& databases, const Options& op
                          {"DATABASE", databases.urls().at(i)},
                          {"EVENTS", "http://" + local(ports_[3]) + "/events"},
                          {"INVENTORY", "http://" + local(ports_[0])},
+                         {"LOYALTY", "http://" + local(ports_[5])},
                          {"PAYMENTS", "http://" + local(gate_.port())},
                          {"CHARGES", options.charges},
                          {"ORDER_TIMEOUT_S", std::to_string(options.order_timeout_s)},
@@ -56,7 +57,7 @@ Shop::Shop(const std::string& dir, const Databases& databases, const Options& op
          .log = dir + "/couriers.log"});
   }
 
-  if (!databases.payments().starts_with("sqlite:")) start_agent(dir, databases.payments(), options);
+  if (!databases.payments().starts_with("sqlite:")) start_agent(dir, databases, options);
 
   if (!options.billing_jar.empty()) {
     // The first two options shorten the startup of the JVM.
@@ -67,6 +68,12 @@ Shop::Shop(const std::string& dir, const Databases& databases, const Options& op
                          {"PAYMENTS", "http://" + local(gate_.port())},
                          {"COORDINATORS", options.seata_coordinators}},
          .log = dir + "/billing.log"});
+
+    add({.args = {"/usr/bin/env", "node", options.loyalty_script},
+         .environment = {{"LISTEN", local(ports_[5])},
+                         {"DATABASE", databases.loyalty()},
+                         {"VOW_ENDPOINTS", options.coordinators}},
+         .log = dir + "/loyalty.log"});
   }
 
   const auto put = http::send("PUT", ports_[0], "/items/tea",
@@ -79,7 +86,7 @@ void Shop::add(Process::Command command) {
   start(static_cast<Service>(size() - 1));
 }
 
-void Shop::start_agent(const std::string& dir, const std::string& database, const Options& options) {
+void Shop::start_agent(const std::string& dir, const Databases& databases, const Options& options) {
   constexpr const char* config = R"([databases.payments-db]
 url = "{}"
 serve = {}
@@ -93,7 +100,12 @@ service = "couriers"
 path = "/events"
 )";
   const std::string path = dir + "/agent.toml";
-  std::ofstream(path) << fmt::format(config, database, options.agent_serves_payments, local(ports_[3]));
+  std::string text =
+      fmt::format(config, databases.payments(), options.agent_serves_payments, local(ports_[3]));
+  if (!options.loyalty_script.empty()) {
+    text += fmt::format("\n[databases.loyalty-db]\nurl = \"{}\"\nserve = true\n", databases.loyalty());
+  }
+  std::ofstream(path) << text;
 
   agent_.emplace(Process::Command{.args = {VOW_BINARY, "agent", "--config", path},
                                   .environment = {{"VOW_ENDPOINTS", options.coordinators}},

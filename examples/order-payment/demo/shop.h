@@ -24,14 +24,16 @@ class Shop {
     int order_timeout_s = 3;
     std::map<std::string, std::string> programs;  // executables that replace C++ services, by service name
     std::string billing_jar;                      // empty for a shop without the billing service
+    std::string loyalty_script;                   // set together with billing_jar
     std::string seata_coordinators;
     bool agent_serves_payments = false;  // the agent also finishes the branches of the payments service
   };
   // Starts the services, waits until they are healthy, and stocks `quantity` units of tea at 3 cents each.
   Shop(const std::string& dir, const Databases& databases, const Options& options, std::int64_t quantity);
 
-  enum class Service : std::uint8_t { inventory, payments, orders, couriers, billing };
-  static constexpr const char* names[] = {"inventory", "payments", "orders", "couriers", "billing"};
+  enum class Service : std::uint8_t { inventory, payments, orders, couriers, billing, loyalty };
+  static constexpr const char* names[] = {"inventory", "payments", "orders",
+                                          "couriers",  "billing",  "loyalty"};
   // Returns the number of services that this shop has. They are the first ones of `Service`.
   [[nodiscard]] std::size_t size() const { return processes_.size(); }
   void kill(Service service) { process(service).kill(); }
@@ -71,8 +73,8 @@ class Shop {
   }
   // Adds the next service, and starts it.
   void add(Process::Command command);
-  // Starts `vow agent` for the database of the payments service.
-  void start_agent(const std::string& dir, const std::string& database, const Options& options);
+  // Starts `vow agent` for the databases of the payments and loyalty services.
+  void start_agent(const std::string& dir, const Databases& databases, const Options& options);
 
   const std::vector<std::uint16_t> ports_;
   ResponseGate gate_;

@@ -1,7 +1,7 @@
 // The orders service in Go, on PostgreSQL. It has the same HTTP API and table as ../orders/main.cc, but
 // charges the customer through the billing service, which uses Seata's client.
 //
-// Environment: LISTEN, DATABASE, INVENTORY, BILLING, COURIERS, ORDER_TIMEOUT_S, VOW_ENDPOINTS, VOW_PROCESS.
+// Environment: LISTEN, DATABASE, INVENTORY, BILLING, LOYALTY, COURIERS, ORDER_TIMEOUT_S, VOW_ENDPOINTS, VOW_PROCESS.
 package main
 
 import (
@@ -60,11 +60,12 @@ func run(ctx context.Context) error {
 		db:        db,
 		inventory: setting("INVENTORY", "http://127.0.0.1:7501"),
 		billing:   setting("BILLING", "http://127.0.0.1:7504"),
+		loyalty:   setting("LOYALTY", "http://127.0.0.1:7505"),
 		couriers:  setting("COURIERS", "http://127.0.0.1:7503"),
 		timeout:   timeout,
 	}
 
-	if s.http, err = newHTTPClient(s.inventory, s.billing); err != nil {
+	if s.http, err = newHTTPClient(s.inventory, s.billing, s.loyalty); err != nil {
 		return err
 	}
 	if err := s.registerDelivery(ctx); err != nil {
@@ -78,7 +79,7 @@ func run(ctx context.Context) error {
 }
 
 // newHTTPClient returns a client for the services that take part in transactions.
-func newHTTPClient(inventoryURL, billingURL string) (*http.Client, error) {
+func newHTTPClient(inventoryURL, billingURL, loyaltyURL string) (*http.Client, error) {
 	inventory, err := url.Parse(inventoryURL)
 	if err != nil {
 		return nil, err
@@ -87,9 +88,13 @@ func newHTTPClient(inventoryURL, billingURL string) (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	loyalty, err := url.Parse(loyaltyURL)
+	if err != nil {
+		return nil, err
+	}
 
 	transport := &vow.Transport{
-		Hosts:      []string{inventory.Host},
+		Hosts:      []string{inventory.Host, loyalty.Host},
 		SeataHosts: []string{billing.Host},
 		Mandatory:  true, // a request without a transaction is a bug, so it fails
 	}

@@ -15,12 +15,12 @@ import (
 )
 
 type service struct {
-	client                       *vow.Client
-	db                           *vowpgx.Pool
-	http                         *http.Client // adds each request to the transaction in its context
-	inventory, billing, couriers string       // base URLs
-	timeout                      time.Duration
-	deliveries                   *vow.Action[orderRequest]
+	client                                *vow.Client
+	db                                    *vowpgx.Pool
+	http                                  *http.Client // adds each request to the transaction in its context
+	inventory, billing, loyalty, couriers string       // base URLs
+	timeout                               time.Duration
+	deliveries                            *vow.Action[orderRequest]
 }
 
 type orderRequest struct {
@@ -43,7 +43,7 @@ type order struct {
 
 type object = map[string]any
 
-// place deducts the stock, bills the customer and records the order, all in the transaction of ctx.
+// place deducts the stock, bills and rewards the customer, and records the order, all in the transaction of ctx.
 func (s *service) place(ctx context.Context, request orderRequest) (order, error) {
 	o := order{ID: request.ID, Customer: request.Customer, Item: request.Item, Quantity: request.Quantity}
 
@@ -56,6 +56,11 @@ func (s *service) place(ctx context.Context, request orderRequest) (order, error
 	var invoice struct{ Amount int64 }
 	bill := object{"order": o.ID, "customer": o.Customer, "amount": allocation.Amount}
 	if err := s.post(ctx, s.billing+"/invoices", bill, &invoice); err != nil {
+		return order{}, err
+	}
+
+	var reward struct{ Points int64 }
+	if err := s.post(ctx, s.loyalty+"/rewards", bill, &reward); err != nil {
 		return order{}, err
 	}
 

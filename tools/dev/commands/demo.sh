@@ -5,8 +5,8 @@
 #   --db KIND        sqlite (default); postgres, mariadb or mysql, on private servers; or mixed: SQLite, PostgreSQL and
 #                    MariaDB together; with postgres, mysql and mixed, an agent releases the row of a service that stays down
 #   --polyglot       run orders in Go, payments in Python and inventory in C++, and add billing in Java (Spring Boot with
-#                    Seata's client), all on PostgreSQL; installs a JDK and Maven, the Python packages under build, and
-#                    Go too (with micromamba) if yours is missing or too old
+#                    Seata's client) and loyalty in TypeScript, all on PostgreSQL; installs a JDK and Maven, the Python and
+#                    npm packages, and Go and Node.js too (with micromamba) if yours are missing or too old
 #   --without-vow    first run the shop without Vow, with the same crashes, and compare the results
 #   --charges MODE   xa locks an account until the transaction finishes; reservations reserves the amount (TCC)
 #   --seed S         seed of the crash schedule; random by default
@@ -26,7 +26,7 @@ source tools/dev/languages.sh
 # shellcheck source=tools/dev/maven.sh
 source tools/dev/maven.sh
 
-# Builds the Go, Java and Python services, and adds them to `arguments`.
+# Builds the Go, Java, Python and TypeScript services, and adds them to `arguments`.
 use_polyglot_services() {
   local example=$PWD/examples/order-payment orders=$PWD/build/clients/shop-orders-go
   need_packages_of java go python
@@ -38,10 +38,14 @@ use_polyglot_services() {
   go build -C "$example/orders-go" -o "$orders" . || die "cannot build the orders service; see the errors above"
   info "building the billing service in Java"
   run_maven "$example/billing-java/pom.xml" package || die "cannot build the billing service; see the errors above"
+  info "building the loyalty service in TypeScript"
+  need_typescript_sdk || exit 1
+  need_npm_packages "$example/loyalty-typescript"
+  run_logged "building the loyalty service" build/npm.log npm --prefix "$example/loyalty-typescript" run build || exit 1
 
   PATH=$python_venv/bin:$PATH
   arguments+=(--db postgres --orders "$orders" --payments "$example/payments-python/payments.py")
-  arguments+=(--billing "$PWD/build/billing-java/billing.jar")
+  arguments+=(--billing "$PWD/build/billing-java/billing.jar" --loyalty "$example/loyalty-typescript/dist/loyalty.js")
 }
 
 arguments=()
