@@ -66,6 +66,7 @@ fi
 [[ " ${names[*]} " != *" xa_latency "* ]] || need_packages_of bench_compare
 if [[ " ${names[*]} " == *" sdks "* ]]; then
   { need_python_sdk test && need_go && go build -C participant-sdk/go/integration -o "$PWD/build/clients/bench-go" ./bench; } || exit
+  need_typescript_sdk || exit
 fi
 if [[ " ${names[*]} " == *" messages "* ]]; then
   { need_python_sdk test && need_kafka; } || exit

@@ -75,7 +75,8 @@ export class MysqlBranch extends Branch {
 
   protected onError(error: unknown, _sql: string, isLost: boolean): void {
     // An error of the driver on an intact connection, as for an invalid parameter, is the application's own.
-    if ((isServerError(error) || isLost) && mysqlError(numberOf(error)).retryable) {
+    const isFatal = isLost || (error as { fatal?: boolean } | undefined)?.fatal;
+    if ((isServerError(error) || isFatal) && mysqlError(numberOf(error)).retryable) {
       this.owner.onTransientError(error, numberOf(error) === LOCK_WAIT_TIMEOUT);
     }
   }
