@@ -21,7 +21,8 @@ def without_indentation(text):
 @functools.cache
 def tested_code(language):
     files = (path for directory in TESTED_CODE for path in (ROOT / directory).rglob("*")
-             if path.suffix in SUFFIXES[language] and not path.is_relative_to(CONTEXT.parent))
+             if path.suffix in SUFFIXES[language] and not path.is_relative_to(CONTEXT.parent)
+             and "node_modules" not in path.parts)
     return "".join(without_indentation(path.read_text()) for path in files)
 
 

@@ -15,7 +15,7 @@ export function currentTransaction(): Transaction | undefined {
 
 /** Runs the function outside the current transaction. Its effects stay after a rollback, and repeat in each attempt. */
 export function withoutTransaction<T>(work: () => T | PromiseLike<T>): Promise<T> {
-  return within(undefined, work);
+  return within({}, work);
 }
 
 /**

@@ -3,8 +3,10 @@ import "reflect-metadata";
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer, type Server } from "node:http";
+import { createServer, request as httpRequest, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
+import { Writable } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -28,7 +30,19 @@ import { vowPlugin } from "vow-sdk/fastify";
 import { VowTransactional } from "vow-sdk/nestjs";
 import { wrapHandler } from "vow-sdk/web";
 
-import { call, eventually, fail, Failure, ignore, listen, orders, rejectsWith, stock, trusted } from "./fixture.mjs";
+import {
+  barrier,
+  call,
+  eventually,
+  fail,
+  Failure,
+  ignore,
+  listen,
+  orders,
+  rejectsWith,
+  stock,
+  trusted,
+} from "./fixture.mjs";
 
 /** The body of a request. */
 interface Order {
@@ -306,6 +320,45 @@ describe("the response in Express", () => {
     await stock.insert("a"); // It waits for the transaction's lock.
   });
 
+  test("is sent once", async (context) => {
+    const app = newApp().post("/", (_request, response) => stock.insert("a").then(() => response.json([1]).json([])));
+
+    const url = await listen(context, app);
+    await rejectsWith(
+      5020,
+      /responded twice/,
+      transaction("test", () => call(url, { method: "POST" })),
+    );
+  });
+
+  test("and the request keep their listeners in the transaction that has added them", async (context) => {
+    const [firstRow, errors] = [barrier(2), [] as unknown[]];
+    const app = newApp();
+    app.post("/import", async (request, response) => {
+      const write = (row: Buffer, _: unknown, done: () => void) =>
+        void stock.insert(String(row)).then(firstRow).then(done, done);
+      await transaction("test", () => pipeline(request, new Writable({ write })).then(fail)).catch(ignore);
+      response.end();
+    });
+    app.post("/audited", async (_request, response) => {
+      response.once("finish", () => stock.insert("late").catch((error) => errors.push(error.code)));
+      await stock.insert("c");
+      response.end();
+    });
+    const url = await listen(context, app);
+
+    const upload = httpRequest(`${url}/import`, { method: "POST" });
+    upload.write("a");
+    await firstRow();
+    await once(upload.end("b"), "response");
+
+    await assert.rejects(
+      transaction("test", () => call(`${url}/audited`, { method: "POST" }).then(fail)),
+      Failure,
+    );
+    assert.deepEqual([errors, await stock.names()], [["VOW-5005"], []]);
+  });
+
   test("is not awaited after the caller has disconnected", async (context) => {
     const abort = new AbortController();
     const app = newApp().post("/", () => stock.insert("a").then(() => abort.abort()));
@@ -315,6 +368,14 @@ describe("the response in Express", () => {
     await rejectsWith(5021, /aborted/, transaction({ name: "test", attempts: 1, timeoutMs: 60_000 }, work));
     await transaction({ name: "test", attempts: 1 }, () => stock.insert("a"));
   });
+});
+
+test("a transaction around Hono's next() rolls back when the handler throws", async () => {
+  const app = new Hono().onError((_error, context) => context.text("failed", 500));
+  app.use((_context, next) => transaction("test", next));
+  app.post("/", () => stock.insert("a").then(fail));
+
+  assert.deepEqual([(await app.request("/", { method: "POST" })).status, await stock.names()], [500, []]);
 });
 
 test("@VowTransactional keeps a route's metadata and its receiver", async () => {

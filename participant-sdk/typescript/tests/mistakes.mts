@@ -1,5 +1,6 @@
 // Natural mistakes fail with a remedy, and commit nothing.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { get } from "node:http";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -145,6 +146,30 @@ for (const database of databases) {
       await transaction({ name: "test", attempts: 1 }, () => database.insert("a"));
     });
 
+    test("a connection of the transaction in withoutTransaction()", async () => {
+      await isRejected(5004, /take another one/, async () => {
+        const connection = await database.connect();
+        await withoutTransaction(() => connection.query("insert into item values ('b', 1)"));
+      });
+    });
+
+    test("a function call beside a library's transaction that rolls back", async () => {
+      const beside = (sql: string) => inSession("begin", "select 1", () => database.query(sql), "rollback");
+      await isRejected(5078, /function call beside it/, () => beside("select version()"));
+      await transaction("test", () => beside("select count(*) from item where name in ('a')"));
+    });
+
+    test("concurrent nested transactions lose no update", async () => {
+      const increment = async () => {
+        const [row] = await transaction("read", () => database.query("select quantity from item for update"));
+        await database.query(`update item set quantity = ${Number(row?.quantity) + 1}`);
+      };
+
+      await database.insert("a");
+      await transaction("test", () => Promise.all([1, 2, 3].map(() => transaction("increment", increment))));
+      assert.deepEqual(await database.inspect("select quantity from item"), [{ quantity: 4 }]);
+    });
+
     test("a resource that no agent serves", async (context) => {
       const pool = database.enlist("misspelled", database.newPlainPool());
       context.after(() => pool.end());
@@ -171,7 +196,7 @@ describe("other mistakes", () => {
     await client.connect();
     context.after(() => client.end());
 
-    const cursor = async () => (await orders.pool.connect()).query(new pg.Query("select 1"));
+    const cursor = async () => once((await orders.pool.connect()).query(new pg.Query("select 1")), "end");
     await rejectsWith(
       5067,
       /enlistPostgres/,
@@ -181,8 +206,55 @@ describe("other mistakes", () => {
     await rejectsWith(
       5004,
       /stream/,
-      transaction("test", () => stock.pool.pool.query("select 1").stream()),
+      transaction("test", () => stock.pool.pool.query("select 1").stream().toArray()),
     );
+  });
+
+  test("a swallowed error that a later statement reveals", async () => {
+    const work = () => orders.insert("a").then(() => orders.insert("a").catch(() => orders.insert("b")));
+    await rejectsWith(5078, /duplicate key/, transaction("test", work));
+  });
+
+  test("a function that is stuck ends after the deadline, and is not retried", async () => {
+    let attempts = 0;
+    const work = () => new Promise(() => attempts++);
+    await rejectsWith(5006, /deadline/, transaction({ name: "test", timeoutMs: 100 }, work));
+    assert.equal(attempts, 1);
+  });
+
+  test("a setting that the application could not reset does not reach the pool", async () => {
+    await assert.rejects(
+      transaction("test", () => stock.query("set foreign_key_checks = 0").then(fail)),
+      Failure,
+    );
+    assert.deepEqual(await stock.query("select @@foreign_key_checks as checks"), [{ checks: 1 }]);
+
+    await transaction("test", async () => {
+      const connection = await orders.pool.connect();
+      await connection.query("set application_name = leaked");
+      connection.release(true);
+    });
+    assert.deepEqual(await orders.query("show application_name"), [{ application_name: "" }]);
+  });
+
+  test("a prepared statement from before the transaction", async () => {
+    const connection = await stock.pool.getConnection();
+    const statement = await connection.prepare("insert into item values (?, 1)");
+    await rejectsWith(
+      5068,
+      /began before/,
+      transaction("test", () => statement.execute(["a"])),
+    );
+    connection.release();
+  });
+
+  test("an array of values that changes, and a large literal", async () => {
+    const values = [""];
+    const insert = (name: string) => stock.pool.query("insert into item values (?, 1)", values.fill(name));
+    await transaction("test", () =>
+      Promise.all([insert("a"), insert("b"), stock.pool.query("do ?", ['"'.repeat(8e6)])]),
+    );
+    assert.deepEqual(await stock.names(), ["a", "b"]);
   });
 
   test("an array of queries, or a generator, as the result", async () => {

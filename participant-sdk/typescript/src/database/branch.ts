@@ -50,6 +50,8 @@ export interface Owner {
   xidForBegin(): Promise<string | undefined>;
   /** Receives a transient error of one of the application's statements. */
   onTransientError(error: unknown, isLockTimeout: boolean): void;
+  /** Learns that the server rejects all statements, until a return to a savepoint. */
+  onAborted(branch: Branch, error: VowError): void;
 }
 
 /** The facts that hold for the life of a connection. */
@@ -75,6 +77,8 @@ export abstract class Branch {
   readonly preparation: Preparation;
   /** True if the branch has published a message before its transaction had an xid. */
   hasMessagesWithoutXid = false;
+  /** The endings after which the connection may have state that the pool's next user must not inherit. */
+  closesAfter: "nothing" | "rollback" | "anything" = "nothing";
 
   protected xid: string | undefined;
   protected isolation: Isolation | undefined;
@@ -116,7 +120,11 @@ export abstract class Branch {
 
     const current = this.isolation ?? "read committed";
     if (this.#isUsed && isStricter(level, current)) {
-      throw errors.isolationTooLate(level.toUpperCase(), this.database.name, current.toUpperCase());
+      throw errors.isolationTooLate(
+        level.toUpperCase(),
+        this.database.name,
+        this.isolation?.toUpperCase() ?? "its default",
+      );
     }
     if (!this.#isUsed && !isStricter(current, level)) {
       this.isolation = level;
@@ -197,7 +205,7 @@ export abstract class Branch {
     return this.#queue.run(async () => {
       if (this.#state === "active") {
         await this.#await(() => this.sendRollback(this.#connection!)).then(
-          () => this.#release(),
+          () => (this.closesAfter === "nothing" ? this.#release() : this.#discard()),
           () => this.#discard(),
         );
       } else if (this.#state === "prepared") {
@@ -308,6 +316,10 @@ export abstract class Branch {
   }
 
   async #release(): Promise<void> {
+    if (this.closesAfter === "anything") {
+      return this.#discard();
+    }
+
     const restore = this.restoreStatement();
     if (restore) {
       await this.#await(() => this.#connection!.execute(restore)).catch(() => this.#discard());

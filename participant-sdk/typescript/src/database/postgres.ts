@@ -73,6 +73,8 @@ export class PostgresBranch extends Branch {
     const state = isServerError(error) || isLost ? stateOf(error) : "";
     if (state !== ABORTED) {
       this.#latestError = error;
+    } else {
+      this.owner.onAborted(this, this.prepareError(error));
     }
 
     const isLockTimeout = state === LOCK_NOT_AVAILABLE;

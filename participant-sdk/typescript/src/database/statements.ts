@@ -18,8 +18,8 @@ export type Statement =
   | ({ kind: "begin" | "set_modes" } & Modes)
   | { kind: "commit" | "rollback" }
   | { kind: "savepoint" | "rollback_to"; name: string }
-  /** A "read" needs no savepoint. A "write" changes rows, and any "other" statement may. */
-  | { kind: "read" | "write" | "other" };
+  /** A "call" is a query with a function that may write. A "write" changes rows, and any "other" statement may. */
+  | { kind: "read" | "call" | "write" | "set" | "other" };
 
 const COMMENTS = String.raw`--[^\n]*|/\*[^]*?\*/`;
 const LITERALS_AND_COMMENTS: Record<Dialect, RegExp> = {
@@ -27,10 +27,7 @@ const LITERALS_AND_COMMENTS: Record<Dialect, RegExp> = {
     String.raw`${COMMENTS}|\be'(?:[^'\\]+|\\[^]?|'')*(?:'|$)|'[^']*'|"[^"]*"|(\$(?:[a-z_]\w*)?\$)[^]*?\1`,
     "g",
   ),
-  mysql: new RegExp(
-    String.raw`--\s[^\n]*|#[^\n]*|/\*[^]*?\*/|'(?:[^'\\]+|\\[^]?)*(?:'|$)|"(?:[^"\\]+|\\[^]?)*(?:"|$)|\x60[^\x60]*\x60`,
-    "g",
-  ),
+  mysql: /--\s[^\n]*|#[^\n]*|\/\*[^]*?\*\/|'[^']*'|"[^"]*"|`[^`]*`/g,
 };
 
 const MODES = String.raw`(?:[\s,]+(?:isolation\s+level\s+\w+(?:\s+(?:read|(?:un)?committed))?|read\s+(?:only|write)|(?:not\s+)?deferrable|with\s+consistent\s+snapshot))*$`;
@@ -43,16 +40,21 @@ const ROLLBACK = /^(?:rollback|abort)(?:\s+(?:work|transaction))?$/;
 const SAVEPOINT = /^(savepoint|rollback\s+(?:(?:work|transaction)\s+)?to)\b/;
 
 const TRANSACTION_CONTROL =
-  /(?:^|;)\s*(begin|commit|end|abort|xa|(?:start|prepare|set)\s+transaction|rollback(?!(?:\s+work|\s+transaction)?\s+to\b))\b/;
+  /(?:^|;)\s*(begin|commit|end|abort|xa|(?:start|prepare|set)\s+transaction|set\s[^;=]*\bautocommit|rollback(?!(?:\s+work|\s+transaction)?\s+to\b))\b/;
 const SESSION_LOCK = /\b(pg_(?:try_)?advisory_lock(?:_shared)?|get_lock)\s*\(/;
 const READ = /^[(\s]*(?:select|with|values|table|show)\b/;
 const NOT_A_READ = /;|\b(?:insert|update|delete|merge|into|share|set_config|pg_notify|pg_\w*advisory\w*)\b/;
+const CALL = /\b(\w+)\s*\(/g;
+const HARMLESS_BEFORE_PARENTHESIS = new Set(
+  `all and any array as avg by case cast coalesce concat count else exists extract filter from having in join lateral lower max min
+  not now nullif on or over row select sum then union upper using values when where`.split(/\s+/),
+);
 const WRITE = /^(?:insert|update|delete|merge|replace|truncate)\b/;
 
 /** Throws if the statement would end a branch, or relies on its immediate commit. */
 export function classify(sql: string, dialect: Dialect, resource: string): Statement {
   const text = sql.toLowerCase();
-  const code = withoutFinalSemicolons(text.replace(LITERALS_AND_COMMENTS[dialect], " "));
+  const code = withoutFinalSemicolons(withoutLiterals(text, dialect));
 
   if (BEGIN.test(code) || SET_MODES.test(code)) {
     return { kind: code.startsWith("set") ? "set_modes" : "begin", ...parseModes(code) };
@@ -78,7 +80,11 @@ export function classify(sql: string, dialect: Dialect, resource: string): State
     return { kind: code.startsWith("savepoint") ? "savepoint" : "rollback_to", name };
   }
   if (READ.test(code) && !NOT_A_READ.test(code)) {
-    return { kind: "read" };
+    const hasCall = [...code.matchAll(CALL)].some(([, name]) => !HARMLESS_BEFORE_PARENTHESIS.has(name!));
+    return { kind: hasCall ? "call" : "read" };
+  }
+  if (/^(?:set|use)\b/.test(code)) {
+    return { kind: "set" };
   }
   return { kind: WRITE.test(code) ? "write" : "other" };
 }
@@ -130,6 +136,13 @@ function parseModes(code: string): Modes {
     isolation: named ?? (words.includes("consistent snapshot") ? "repeatable read" : undefined),
     isReadOnly: words.includes("read only"),
   };
+}
+
+/** Replaces literals and comments with spaces, and quoted names with a plain one. */
+function withoutLiterals(text: string, dialect: Dialect): string {
+  // A pattern that skips the escapes itself would exhaust the stack on a large value.
+  const unescaped = dialect === "mysql" ? text.replace(/\\[\\'"]/g, "") : text;
+  return unescaped.replace(LITERALS_AND_COMMENTS[dialect], (match) => (/^["`]/.test(match) ? " _ " : " "));
 }
 
 function withoutFinalSemicolons(text: string): string {

@@ -1,5 +1,5 @@
 // The middleware for Express, and for any other framework that exposes the request and response of node:http.
-import { AsyncResource } from "node:async_hooks";
+import type { EventEmitter } from "node:events";
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
 
 import { errors } from "../catalog.js";
@@ -26,6 +26,8 @@ export function middleware<Native extends IncomingMessage = IncomingMessage>(opt
       return next();
     }
     Object.assign(native, { [SEEN]: true });
+    bindListeners(native);
+    bindListeners(response);
 
     const request = toIncomingRequest(native);
     if (!server.concerns(request)) {
@@ -34,7 +36,7 @@ export function middleware<Native extends IncomingMessage = IncomingMessage>(opt
     }
 
     const buffered = new BufferedResponse(response, server);
-    const handle = () => buffered.capture(() => runChain(native, next));
+    const handle = () => buffered.capture(next);
     server
       .serve(request, handle)
       .then((result) => outside(() => buffered.send(result)))
@@ -48,14 +50,28 @@ function toIncomingRequest<Native extends IncomingMessage>(native: Native): Inco
   return { method, path, native, header: (name) => native.headers[name]?.toString() };
 }
 
-function runChain(request: IncomingMessage, next: () => void): void {
-  // A body parser continues the chain from an event of the request, which has the context of the socket.
-  const transaction = contextTransaction()!;
-  const emit = request.emit.bind(request) as (...parameters: unknown[]) => boolean;
-  const emitInTransaction = AsyncResource.bind(emit);
-  request.emit = (...parameters: unknown[]) => (transaction.isActive ? emitInTransaction : emit)(...parameters);
+/**
+ * Makes each listener run in the scope that has added it, instead of that of the socket. Body parsers and streams would
+ * otherwise continue without the transaction, and their writes would commit alone.
+ */
+function bindListeners(emitter: EventEmitter): void {
+  const on = emitter.on.bind(emitter);
 
-  next();
+  emitter.on = emitter.addListener = (event, listener: ((...values: unknown[]) => void) & { listener?: object }) => {
+    const scope = storage.getStore();
+    if (!scope) {
+      return on(event, listener);
+    }
+
+    // The member `listener` lets off() find a wrapper. If the listener has one, it is itself a wrapper, from once().
+    const bound = (...values: unknown[]) => {
+      if (listener.listener) {
+        emitter.off(event, bound);
+      }
+      storage.run(scope, () => listener.apply(emitter, values));
+    };
+    return on(event, Object.assign(bound, { listener: listener.listener ?? listener }));
+  };
 }
 
 /** A response from inside `transaction()` would precede the commit, which can still fail. */
@@ -78,18 +94,19 @@ function rejectEarlyResponse(response: ServerResponse): void {
 /** Holds back a response. These frameworks have no hook before the sending, so it replaces the methods that send. */
 class BufferedResponse {
   readonly #response: ServerResponse;
-  readonly #server: Pick<Server, "checkBodySize">;
+  readonly #server: Pick<Server, "admitsBody">;
   /** The headers of earlier middleware, which a replacement keeps. */
   readonly #initialHeaders: OutgoingHttpHeaders;
 
   readonly #chunks: Buffer[] = [];
   #bytes = 0;
-  /** The status at the time at which the headers would have been sent. */
+  /** The status and the headers at the time at which they would have been sent. */
   #status: number | undefined;
+  #headers: OutgoingHttpHeaders = {};
   #hasEnded = false;
   #restore = () => {};
 
-  constructor(response: ServerResponse, server: Pick<Server, "checkBodySize">) {
+  constructor(response: ServerResponse, server: Pick<Server, "admitsBody">) {
     this.#response = response;
     this.#server = server;
     this.#initialHeaders = response.getHeaders();
@@ -98,25 +115,28 @@ class BufferedResponse {
   /** Calls the function, and waits until the response is complete. */
   capture(runHandler: () => void): Promise<HandlerResult> {
     const response = this.#response;
-    const transaction = contextTransaction();
+    const scope = storage.getStore();
+    const transaction = contextTransaction()!;
 
     return new Promise((resolve, reject) => {
       const write = (chunk: unknown, ...rest: unknown[]) => {
-        try {
-          storage.run(transaction, () => this.#write(chunk, rest));
-        } catch (error) {
-          reject(error);
-        }
+        storage.run(scope, () => this.#write(chunk, rest));
         return true;
       };
 
       const end = (chunk: unknown, ...rest: unknown[]) => {
+        if (this.#hasEnded && chunk) {
+          transaction.fail(
+            errors.badOptions(`'${transaction.name}' has responded twice`, "return after the first response"),
+          );
+        }
+
         const callback = [chunk, ...rest].find((argument) => typeof argument === "function");
         response.once("finish", (callback as (() => void) | undefined) ?? (() => {}));
-        write(chunk, rest[0] === callback ? undefined : rest[0]);
+        write(chunk === callback ? undefined : chunk, rest[0] === callback ? undefined : rest[0]);
 
         this.#hasEnded = true;
-        const branches = response.getHeader(BRANCHES_HEADER)?.toString();
+        const branches = this.#headers[BRANCHES_HEADER]?.toString();
         resolve({ status: this.#status!, body: Buffer.concat(this.#chunks), branches });
         return response;
       };
@@ -140,9 +160,9 @@ class BufferedResponse {
   send(result: ServeResult): void {
     const response = this.#response;
     this.#restore();
+    response.getHeaderNames().forEach((name) => response.removeHeader(name));
 
     if (result.kind === "replacement") {
-      response.getHeaderNames().forEach((name) => response.removeHeader(name));
       this.#setHeaders({ ...this.#initialHeaders, ...result.headers, "content-length": result.body.length });
       response.statusCode = result.status;
       response.statusMessage = "";
@@ -150,8 +170,7 @@ class BufferedResponse {
       return;
     }
 
-    response.removeHeader(BRANCHES_HEADER);
-    this.#setHeaders({ [BRANCHES_HEADER]: result.branches });
+    this.#setHeaders({ ...this.#headers, [BRANCHES_HEADER]: result.branches });
     response.statusCode = this.#status!;
     response.end(Buffer.concat(this.#chunks));
   }
@@ -184,22 +203,32 @@ class BufferedResponse {
     } else {
       this.#setHeaders(headers as OutgoingHttpHeaders);
     }
+
+    this.#headers = this.#response.getHeaders();
     return this.#response;
   }
 
   #write(chunk: unknown, [encoding, callback]: unknown[]): void {
+    const isData = typeof chunk === "string" || ArrayBuffer.isView(chunk);
+    if (chunk && !isData) {
+      throw Object.assign(new TypeError("The chunk must be a string or a Uint8Array"), {
+        code: "ERR_INVALID_ARG_TYPE",
+      });
+    }
+
     // Later middleware may have wrapped writeHead(), to add its headers at the last moment.
     if (this.#status === undefined) {
       this.#response.writeHead(this.#response.statusCode);
     }
 
-    if (!this.#hasEnded && (typeof chunk === "string" || ArrayBuffer.isView(chunk))) {
+    if (!this.#hasEnded && isData) {
       const bytes = Buffer.from(
         chunk as string,
         typeof encoding === "string" ? (encoding as BufferEncoding) : undefined,
       );
-      this.#server.checkBodySize((this.#bytes += bytes.length));
-      this.#chunks.push(bytes);
+      if (this.#server.admitsBody((this.#bytes += bytes.length))) {
+        this.#chunks.push(bytes);
+      }
     }
 
     const onWritten = [encoding, callback].find((argument) => typeof argument === "function");

@@ -1,5 +1,6 @@
 // Enlists pools of mysql2.
 import { EventEmitter } from "node:events";
+import { Readable } from "node:stream";
 
 import mysql from "mysql2";
 import promises from "mysql2/promise";
@@ -59,7 +60,7 @@ export function enlistMysql<P extends mysql.Pool | promises.Pool>(
   }
 
   guardDriver(classes.Pool.prototype, ["getConnection"], "pool", "enlistMysql()");
-  guardDriver(mysql.Connection.prototype, ["query", "execute", "prepare"], "connection", "enlistMysql()");
+  guardDriver(mysql.Connection.prototype, ["query", "execute", "prepare", "addCommand"], "connection", "enlistMysql()");
 
   const plainGetConnection = pool.getConnection.bind(pool);
   const database: Database = {
@@ -104,7 +105,7 @@ function redirect(pool: Pool, database: Database): void {
 
       const [values, callback] = splitArguments(rest);
       if (!callback) {
-        throw withoutCallback(new Session(transaction, database));
+        return withoutCallback(new Session(transaction, database));
       }
       return callBack(
         newSession().then((session) => session.run(method, query, values).finally(session.release)),
@@ -134,12 +135,12 @@ class SessionConnection extends EventEmitter {
   readonly release = (): void => this.#session.release(false);
   readonly destroy = (): void => this.#session.release(true);
 
-  query(query: Query, ...rest: unknown[]): void {
-    this.#runWithCallback("query", query, rest);
+  query(query: Query, ...rest: unknown[]): object | void {
+    return this.#runWithCallback("query", query, rest);
   }
 
-  execute(query: Query, ...rest: unknown[]): void {
-    this.#runWithCallback("execute", query, rest);
+  execute(query: Query, ...rest: unknown[]): object | void {
+    return this.#runWithCallback("execute", query, rest);
   }
 
   beginTransaction(callback: Callback): void {
@@ -173,12 +174,12 @@ class SessionConnection extends EventEmitter {
     return results ?? [{ fieldCount: 0, affectedRows: 0, insertId: 0, changedRows: 0, warningStatus: 0, info: "" }];
   }
 
-  #runWithCallback(method: Method, query: Query, rest: unknown[]): void {
+  #runWithCallback(method: Method, query: Query, rest: unknown[]): object | void {
     const [values, callback] = splitArguments(rest);
     if (!callback) {
-      throw withoutCallback(this.#session);
+      return withoutCallback(this.#session);
     }
-    callBack(this.run(method, query, values), callback);
+    return callBack(this.run(method, query, values), callback);
   }
 }
 
@@ -243,13 +244,21 @@ function send(connection: object, method: Method, query: Query, values: unknown)
   });
 }
 
+/** The driver reads the values during the call, and the SDK only later, so it copies them. */
 function splitArguments([first, second]: unknown[]): [values: unknown, callback: Callback | undefined] {
-  return typeof first === "function" ? [undefined, first as Callback] : [first, second as Callback | undefined];
+  if (typeof first === "function") {
+    return [undefined, first as Callback];
+  }
+  return [Array.isArray(first) ? [...first] : first, second as Callback | undefined];
 }
 
-function withoutCallback(session: Session): Error {
-  return session.unsupported(
+/** Returns a query that reports an error to its listeners, or through its stream. */
+function withoutCallback(session: Session): object {
+  const error = session.unsupported(
     "a stream, or a query without a callback,",
     "use mysql2/promise, and read many rows in pages",
   );
+  const query = new EventEmitter();
+  process.nextTick(() => query.listenerCount("error") > 0 && query.emit("error", error));
+  return Object.assign(query, { stream: () => new Readable().destroy(error) });
 }

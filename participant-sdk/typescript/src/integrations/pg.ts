@@ -88,11 +88,16 @@ class SessionClient extends EventEmitter {
 
   readonly release = (error?: unknown): void => this.#session.release(Boolean(error));
 
-  query(config: string | (pg.QueryConfig & { callback?: Callback }), ...rest: unknown[]): Promise<unknown> | void {
+  query(config: string | (pg.QueryConfig & { callback?: Callback }), ...rest: unknown[]): unknown {
     const { callback: ownCallback, ...query } =
       typeof config === "string" ? { text: config, callback: undefined } : config;
     if (typeof (config as Partial<pg.Submittable>).submit === "function") {
-      throw this.#session.unsupported("a cursor, a stream or COPY", "read the rows in pages, or use DECLARE and FETCH");
+      const error = this.#session.unsupported(
+        "a cursor, a stream or COPY",
+        "read the rows in pages, or use DECLARE and FETCH",
+      );
+      process.nextTick(() => (config as unknown as { handleError: Callback }).handleError(error));
+      return config;
     }
 
     const callback = (rest.find((argument) => typeof argument === "function") as Callback | undefined) ?? ownCallback;

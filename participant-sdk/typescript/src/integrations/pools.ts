@@ -68,7 +68,8 @@ export function corePool(pool: EventEmitter): EventEmitter {
 
 /**
  * @internal Makes these methods of all the driver's pools or connections fail in a transaction, because their statements
- * would commit alone. The SDK calls them outside the transaction.
+ * would commit alone. The SDK calls them outside the transaction. A prepared statement of mysql2 passes only through
+ * `addCommand`.
  */
 export function guardDriver(prototype: object, methods: string[], subject: string, enlist: string): void {
   if (guardedPrototypes.has(prototype)) {
@@ -86,10 +87,15 @@ export function guardDriver(prototype: object, methods: string[], subject: strin
       }
 
       const role = roles.get(this);
-      if (transaction.isActive && role !== "exempt") {
-        throw transaction.fail(role ? errors.earlierSession(role.name) : errors.poolNotEnlisted(subject, enlist));
+      const [first] = parameters as [{ onResult?: Callback; statement?: object }?];
+      const isStatement = method !== "addCommand" || first?.statement;
+      if (!transaction.isActive || role === "exempt" || !isStatement) {
+        return outside(() => original.apply(this, parameters));
       }
-      return outside(() => original.apply(this, parameters));
+
+      const error = transaction.fail(role ? errors.earlierSession(role.name) : errors.poolNotEnlisted(subject, enlist));
+      const callback = parameters.find((parameter) => typeof parameter === "function") ?? first?.onResult;
+      return callback ? process.nextTick(callback as Callback, error) : Promise.reject(error);
     };
   }
 }

@@ -99,10 +99,10 @@ async function awaitAgent(child: ChildProcess, address: string, databases: numbe
 
   const until = Deadline.after(START_TIMEOUT_MS);
   while ((await countServed(address)) < databases) {
-    if (!isRunning(child) || until.hasPassed) {
-      throw new Error(
-        `\`vow serve --dev\` does not serve all databases:\n${readFileSync(join(directory, "vow.log"), "utf8")}`,
-      );
+    // These errors report the configuration of a database, which waiting does not change.
+    const log = readFileSync(join(directory, "vow.log"), "utf8");
+    if (!isRunning(child) || until.hasPassed || /^E.*VOW-51\d\d/m.test(log)) {
+      throw new Error(`\`vow serve --dev\` does not serve all databases:\n${log}`);
     }
     await sleep(50);
   }

@@ -43,11 +43,13 @@ export function wrapHandler<Native extends Request, Rest extends unknown[]>(
 }
 
 /** A stream may do its work only while it is read, so that happens in the transaction. */
-async function readBody(response: Response, server: Pick<Server, "checkBodySize">): Promise<Uint8Array<ArrayBuffer>> {
+async function readBody(response: Response, server: Pick<Server, "admitsBody">): Promise<Uint8Array<ArrayBuffer>> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of (response.body ?? []) as AsyncIterable<Uint8Array>) {
-    server.checkBodySize((bytes += chunk.length));
+    if (!server.admitsBody((bytes += chunk.length))) {
+      break;
+    }
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

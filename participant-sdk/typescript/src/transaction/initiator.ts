@@ -2,10 +2,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { errors } from "../catalog.js";
 import { client, rejectUnknownOptions, validTimeout } from "../client.js";
-import { within } from "../context.js";
+import { storage, within } from "../context.js";
 import { type Isolation, validIsolation } from "../database/statements.js";
 import { describe, OutcomeUnknownError } from "../errors.js";
-import { Deadline } from "../time.js";
+import { Deadline, Queue, settlesWithin } from "../time.js";
 import { traced, traceparent } from "../tracing.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
 import { formatLabels, type Labels, ROOT_PATH, truncate, XID } from "../wire/names.js";
@@ -18,6 +18,8 @@ const DEFAULT_ATTEMPTS = 12;
 const INITIAL_BACKOFF_MS = 10;
 const MAX_BACKOFF_MS = 2000;
 const MAX_SAGAS = 16;
+/** The time after the deadline in which the function usually fails by itself. */
+const GRACE_MS = 1000;
 
 export interface TransactionOptions {
   /** The name in errors, traces and the console. */
@@ -118,7 +120,13 @@ class Attempt extends BaseTransaction {
         await this.xid();
       }
 
-      const result = requireSettled(this, await work(this));
+      // A function that is stuck may still resume, so another attempt must not run beside it.
+      const running = (async () => await work(this))();
+      if (!(await settlesWithin(this.deadline.remainingMs + GRACE_MS, running))) {
+        throw this.failure!.retryableIf(false);
+      }
+
+      const result = requireSettled(this, await running);
       if (isErrorResponse(result)) {
         throw new ErrorResponse(result);
       }
@@ -307,7 +315,9 @@ function join<T>(
     outer.requireIsolation(isolation);
     outer.label(labels);
     try {
-      const result = requireSettled(outer, await within(outer, () => work(outer)));
+      // Row locks do not separate the functions of one transaction, so concurrent ones take turns.
+      const run = () => within({ transaction: outer, nested: new Queue() }, () => work(outer));
+      const result = requireSettled(outer, await storage.getStore()!.nested!.run(run));
       if (isErrorResponse(result)) {
         preventCommit("has returned an error response");
       }
@@ -357,6 +367,12 @@ function requireSettled<T>(transaction: BaseTransaction, result: T): T {
 
 /** A response from fetch() has another type, and may be an expected error. */
 function isErrorResponse(result: unknown): boolean {
+  // Hono's next() turns an exception into the response of the context that it returns.
+  const context = result as { finalized?: boolean; res?: unknown } | undefined;
+  if (context?.finalized === true) {
+    return isErrorResponse(context.res);
+  }
+
   const isResponse = Object.prototype.toString.call(result) === "[object Response]";
   return (
     isResponse && (result as globalThis.Response).status >= 400 && (result as globalThis.Response).type === "default"

@@ -28,7 +28,7 @@ export class Server<Native = unknown> {
 
   /** Returns whether the request must pass through `serve()`. Any other request needs nothing from Vow. */
   concerns(request: IncomingRequest<Native>): boolean {
-    return hasTransaction(request) || isStep(request) || Boolean(this.#options.mandatory?.(request));
+    return hasTransaction(request) || isStep(request) || selects(this.#options.mandatory, request);
   }
 
   /**
@@ -54,18 +54,18 @@ export class Server<Native = unknown> {
     return transaction.serve(handle);
   }
 
-  /** Throws if a handler's response has outgrown the buffer. That prevents the commit of the current transaction. */
-  checkBodySize(bytes: number): void {
+  /** Returns false if a handler's response has outgrown the buffer. That prevents the commit of the current transaction. */
+  admitsBody(bytes: number): boolean {
     const { maxBodyBytes = DEFAULT_MAX_BODY_BYTES } = this.#options;
+    const transaction = contextTransaction();
     if (bytes > maxBodyBytes) {
-      const transaction = contextTransaction();
-      const error = errors.bodyTooLarge(transaction?.name, maxBodyBytes);
-      throw transaction?.fail(error) ?? error;
+      transaction?.fail(errors.bodyTooLarge(transaction.name, maxBodyBytes));
     }
+    return bytes <= maxBodyBytes;
   }
 
   #join(request: IncomingRequest<Native>, name: string): ServedRequest {
-    const mayBeUnused = !WRITING_METHODS.includes(request.method) || Boolean(this.#options.allowUnused?.(request));
+    const mayBeUnused = !WRITING_METHODS.includes(request.method) || selects(this.#options.allowUnused, request);
     return new ServedRequest(name, contextOf(request, name), mayBeUnused);
   }
 
@@ -101,6 +101,14 @@ export function trustHeader(name: string, secret: string | undefined): (request:
   const digest = (text: string) => createHash("sha256").update(text).digest();
   const expected = digest(secret);
   return (request) => timingSafeEqual(digest(request.header(name.toLowerCase()) ?? ""), expected);
+}
+
+function selects<R>(predicate: ((request: R) => unknown) | undefined, request: R): boolean {
+  const result = predicate?.(request);
+  if (result instanceof Promise) {
+    throw errors.badOptions("an option of the middleware has returned a promise", "only trusted may be asynchronous");
+  }
+  return Boolean(result);
 }
 
 function hasTransaction(request: IncomingRequest): boolean {

@@ -1,4 +1,5 @@
 import { errors } from "../catalog.js";
+import { storage } from "../context.js";
 import { type Branch, type Connection, type Database, LOCK_TIMEOUT_MS } from "../database/branch.js";
 import { classify, localSettings, type Modes, type Statement } from "../database/statements.js";
 import { postgresLiteral } from "../database/tables.js";
@@ -54,6 +55,13 @@ export class Session {
       throw other.fail(errors.earlierSession(this.#resource));
     }
 
+    if (!other && storage.getStore()) {
+      throw this.unsupported(
+        "a connection of the transaction in withoutTransaction()",
+        "take another one from the pool",
+      );
+    }
+
     // A library cleans up after the error that has ended the transaction, and must not get a second one.
     if (!this.#transaction.isActive && /^\s*rollback\b/i.test(sql)) {
       return undefined;
@@ -79,6 +87,9 @@ export class Session {
   /** Ends the session. Destroying a connection rolls back its writes, but releasing it with any is a mistake. */
   release(isDestroyed: boolean): void {
     this.#isReleased = true;
+    if (isDestroyed) {
+      this.#branch.closesAfter = "anything";
+    }
 
     const close = async () => {
       if (this.#open?.hasWritten && !isDestroyed) {
@@ -109,8 +120,23 @@ export class Session {
         return undefined;
     }
 
+    // A failure may keep the application from resetting its setting, and MySQL's rollback does not either.
+    if (
+      statement.kind === "set" &&
+      this.#branch.database.dialect === "mysql" &&
+      this.#branch.closesAfter === "nothing"
+    ) {
+      this.#branch.closesAfter = "rollback";
+    }
+
     if (this.#open) {
       await this.#beforeStatement(this.#open, statement, sql, values);
+    } else if (statement.kind === "call") {
+      // It does not wait, so another session's rollback would revert whatever its function writes.
+      const other = this.#transaction.openSessions.get(this.#branch);
+      if (other) {
+        other.effects++;
+      }
     } else if (statement.kind !== "read") {
       return this.#whenNoSessionIsOpen(() => this.#branch.run(sql, execute));
     }
@@ -161,7 +187,10 @@ export class Session {
       open.effectsAtSavepoint.set(statement.name, open.effects);
     } else if (statement.kind === "rollback_to") {
       this.#requireNoEffects(open.effects - (open.effectsAtSavepoint.get(statement.name) ?? 0));
-    } else if (statement.kind === "other" && this.#branch.database.dialect === "postgres") {
+    } else if (
+      (statement.kind === "set" || statement.kind === "other") &&
+      this.#branch.database.dialect === "postgres"
+    ) {
       await this.#saveSettings(open, localSettings(sql, values));
     }
   }
@@ -209,8 +238,8 @@ export class Session {
   #requireNoEffects(count: number): void {
     if (count > 0) {
       this.#transaction.preventCommit(
-        `a library's transaction on ${this.#resource} has rolled back after a message, a saga or a callback was added`,
-        "let its failure end the transaction, or add those after the library's transaction",
+        `a library's transaction on ${this.#resource} has rolled back after a message, a saga, a callback, or a function call beside it`,
+        "let its failure end the transaction, or do those after the library's transaction",
       );
     }
   }

@@ -7,7 +7,7 @@ import { storage, within } from "../context.js";
 import type { Branch, Database, Owner } from "../database/branch.js";
 import { isStricter, type Isolation } from "../database/statements.js";
 import { VowError } from "../errors.js";
-import type { Deadline } from "../time.js";
+import { type Deadline, Queue } from "../time.js";
 import { traced } from "../tracing.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
 import { formatLabels, isRegistered, type Labels, type Preparation } from "../wire/names.js";
@@ -77,7 +77,7 @@ export abstract class BaseTransaction implements Transaction, Owner {
   get signal(): AbortSignal {
     this.#timeout ??= new AbortController();
     if (this.deadline.hasPassed) {
-      this.#timeout.abort(errors.deadlinePassed(this.name, "continue"));
+      this.#timeout.abort(this.#expiry());
     }
     return this.#timeout.signal;
   }
@@ -140,7 +140,7 @@ export abstract class BaseTransaction implements Transaction, Owner {
     }
   }
 
-  /** Notes a message, a saga or a callback. It may or may not belong to a library's transaction that is open. */
+  /** Notes a message, a saga or a callback. Each may or may not belong to a library's transaction that is open. */
   addEffect(): void {
     for (const session of this.openSessions.values()) {
       session.effects++;
@@ -180,6 +180,12 @@ export abstract class BaseTransaction implements Transaction, Owner {
     );
   }
 
+  onAborted(branch: Branch, error: VowError): void {
+    if (!this.openSessions.has(branch)) {
+      this.fail(error);
+    }
+  }
+
   onTransientError(error: unknown, _isLockTimeout: boolean): void {
     this.fail(errors.transient(this.name, error));
   }
@@ -207,7 +213,7 @@ export abstract class BaseTransaction implements Transaction, Owner {
   protected async execute<T>(work: () => T | PromiseLike<T>): Promise<T> {
     const timer = setTimeout(() => this.#expire(), this.deadline.remainingMs);
     try {
-      const result = await within(this, work);
+      const result = await within({ transaction: this, nested: new Queue() }, work);
       await this.endWork();
       await within(undefined, () => this.#complete());
       this.#state = "finished";
@@ -320,10 +326,14 @@ export abstract class BaseTransaction implements Transaction, Owner {
     }
   }
 
+  #expiry(): VowError {
+    const running = this.#running.at(-1);
+    return errors.transactionExpired(this.name, running ? `, and was waiting for ${running}` : "");
+  }
+
   /** Ends the unprepared branches and the calls, so that stuck work holds no locks. */
   #expire(): void {
-    const error = errors.deadlinePassed(this.branches[0]?.database.name ?? this.name, "continue");
-    this.fail(error);
+    const error = this.fail(this.#expiry());
     this.#branches.forEach((branch) => branch.abort(error));
     this.#timeout?.abort(error);
   }
@@ -331,5 +341,5 @@ export abstract class BaseTransaction implements Transaction, Owner {
 
 /** Returns the transaction of this context, even if it has finished. */
 export function contextTransaction(): BaseTransaction | undefined {
-  return storage.getStore() as BaseTransaction | undefined;
+  return storage.getStore()?.transaction as BaseTransaction | undefined;
 }

@@ -124,7 +124,7 @@ export class Coordinator {
       );
       return Response.parse(status, text) ?? Response.none(`${node} responded with ${status}`);
     } catch (error) {
-      return Response.none(`${node}: ${describe(error)}`);
+      return Response.none(`no HTTP response from ${node}: ${describe(error)}`);
     }
   }
 
