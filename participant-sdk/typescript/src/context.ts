@@ -1,12 +1,10 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 
-import type { Queue } from "./time.js";
-
 /** The position of a caller: in a transaction or a function that has joined it, or explicitly without one. */
 export interface Scope {
   readonly transaction?: object;
-  /** The functions that join the transaction from this scope. */
-  readonly nested?: Queue;
+  /** The ends of the nested functions in which the caller runs. */
+  readonly nesting?: readonly Promise<void>[];
 }
 
 /** Returns the process's only value with this key, even if a bundler has loaded the SDK several times. */

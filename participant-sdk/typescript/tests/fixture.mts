@@ -1,15 +1,17 @@
+// Starts the cluster for all tests. Each file imports this one, so none defines a test before the hooks exist.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
-import type { TestContext } from "node:test";
+import { after, afterEach, beforeEach, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import mysql from "mysql2/promise";
 import pg from "pg";
-import { trustHeader, VowError, withoutTransaction, wrapFetch } from "vow-sdk";
+import { configure, trustHeader, VowError, withoutTransaction, wrapFetch } from "vow-sdk";
 import { enlistMysql } from "vow-sdk/mysql2";
 import { enlistPostgres } from "vow-sdk/pg";
+import { startCluster } from "vow-sdk/testing";
 
 type Row = Record<string, unknown>;
 
@@ -81,6 +83,23 @@ export const databases = [orders, stock] as unknown as Database[];
 /** The SDK's warnings during the current test. */
 export const warnings: string[] = [];
 
+const urls = Object.fromEntries(databases.map(({ resource, url }) => [resource, url]));
+const cluster = await startCluster({ databases: urls });
+configure({ onWarning: (message, cause) => warnings.push(`${message} ${String(cause ?? "")}`) });
+
+beforeEach(async () => {
+  warnings.length = 0;
+  for (const table of ["item", "vow_inbox", "vow_outbox"]) {
+    await Promise.all(databases.map((database) => database.inspect(`delete from ${table}`)));
+  }
+});
+afterEach(requireNothingPrepared);
+
+after(async () => {
+  await Promise.all(databases.map((database) => database.close()));
+  await cluster.stop();
+});
+
 export const trusted = trustHeader("X-Service-Token", "secret");
 export const call = wrapFetch(["127.0.0.1"], { headers: { "X-Service-Token": "secret" } });
 
@@ -110,7 +129,7 @@ export async function eventually(description: string, condition: () => unknown):
   }
 }
 
-export async function requireNothingPrepared(): Promise<void> {
+async function requireNothingPrepared(): Promise<void> {
   await eventually("no branch is prepared", async () => {
     const lists = await Promise.all([orders.inspect("select gid from pg_prepared_xacts"), stock.inspect("XA RECOVER")]);
     return lists.flat().length === 0;

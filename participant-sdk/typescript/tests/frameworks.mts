@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, request as httpRequest, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { Writable } from "node:stream";
+import { PassThrough, Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -15,6 +15,7 @@ import { NestFactory } from "@nestjs/core";
 import { ExpressAdapter } from "@nestjs/platform-express";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
 import express from "express";
+import session from "express-session";
 import Fastify from "fastify";
 import { Hono } from "hono";
 import {
@@ -318,6 +319,51 @@ describe("the response in Express", () => {
     assert.match(await (await fetch(`${url}/200`, { method: "POST" })).text(), /cannot respond inside the transaction/);
     assert.equal((await fetch(`${url}/402`, { method: "POST" })).status, 402);
     await stock.insert("a"); // It waits for the transaction's lock.
+  });
+
+  test("fails promptly if it is endless", async (context) => {
+    const endless = new Readable({ read: () => endless.push(Buffer.alloc(1 << 20)) });
+    const app = newApp().post("/", (_request, response) => void endless.pipe(response));
+
+    const url = await listen(context, app);
+    await rejectsWith(
+      5020,
+      /VOW-5071/,
+      transaction("test", () => call(url, { method: "POST" })),
+    );
+  });
+
+  test("may be streamed behind a session store, from a body that earlier middleware has piped", async (context) => {
+    const [rows, firstRow] = [new PassThrough(), barrier(2)];
+    const app = express().use((request, _response, next) => request.pipe(rows) && next());
+    app.use(middleware({ trusted }), session({ secret: "secret", resave: true, saveUninitialized: true }));
+    app.post("/", async (_request, response) => {
+      const write = (row: Buffer, _: unknown, done: () => void) =>
+        void stock.insert(String(row)).then(firstRow).then(done, done);
+      await pipeline(rows, new Writable({ write }));
+      Readable.from(["c", "d"]).pipe(response);
+    });
+
+    async function* upload() {
+      yield Buffer.from("a");
+      await firstRow().then(() => sleep(20));
+      yield Buffer.from("b");
+    }
+    const url = await listen(context, app);
+    const work = () => call(url, { method: "POST", body: upload(), duplex: "half" }).then(fail);
+    await assert.rejects(transaction("test", work), Failure);
+    assert.deepEqual(await stock.names(), []);
+  });
+
+  test("reports a transient failure after the transaction has read the body", async (context) => {
+    let attempts = 0;
+    const transient = "do $$ begin raise serialization_failure; end $$";
+    const app = newApp().post("/", (request) =>
+      transaction("test", () => (attempts++, request.toArray()).then(() => orders.query(transient))),
+    );
+
+    const response = await fetch(await listen(context, app), { method: "POST", body: "a" });
+    assert.deepEqual([response.status, attempts], [500, 1]);
   });
 
   test("is sent once", async (context) => {

@@ -93,7 +93,8 @@ for (const database of databases) {
     });
 
     test("a session without its COMMIT", async () => {
-      await isRejected(5069, /neither committed/, () => inSession("begin", "insert into item values ('b', 1)"));
+      const thenOther = () => inSession("begin", "insert into item values ('b', 1)").then(() => database.insert("c"));
+      await isRejected(5069, /neither committed/, thenOther);
       await isRejected(5069, /neither committed/, async () => (await database.connect()).query("begin"));
     });
 
@@ -170,6 +171,12 @@ for (const database of databases) {
       assert.deepEqual(await database.inspect("select quantity from item"), [{ quantity: 4 }]);
     });
 
+    test("nested transactions that lock no rows may wait for each other", async () => {
+      const both = barrier(2);
+      const insert = (name: string) => transaction(name, () => database.insert(name).then(both));
+      await transaction({ name: "test", attempts: 1 }, () => Promise.all([insert("a"), insert("b")]));
+    });
+
     test("a resource that no agent serves", async (context) => {
       const pool = database.enlist("misspelled", database.newPlainPool());
       context.after(() => pool.end());
@@ -201,6 +208,11 @@ describe("other mistakes", () => {
       5067,
       /enlistPostgres/,
       transaction("test", () => client.query("select 1")),
+    );
+    await rejectsWith(
+      5067,
+      /enlistPostgres/,
+      transaction("test", () => once(client.query(new pg.Query("select 1")), "end")),
     );
     await rejectsWith(5004, /cursor/, transaction("test", cursor));
     await rejectsWith(

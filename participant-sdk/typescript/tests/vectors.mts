@@ -4,6 +4,8 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { describe, test } from "node:test";
 
+import "./fixture.mjs";
+
 const load = createRequire(`${process.cwd()}/dist/`);
 const names = load("./wire/names.js");
 const { parseEndpoints } = load("./wire/transport.js");
@@ -70,7 +72,7 @@ test("statements are classified by their code, and not by literals or comments",
     "END ; ": "commit",
     'ROLLBACK TO SAVEPOINT "a"': "rollback_to",
     "select 'update; commit', e'\\'; commit', $a$; commit$a$ -- for update": "read",
-    "select case when a then 1 end from item for update": "other",
+    "select case when a then 1 end from item for update": "lock",
     "with gone as (delete from item returning *) select * from gone": "other",
     "insert into item values ('begin', 1)": "write",
   };

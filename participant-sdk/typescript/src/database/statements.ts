@@ -19,7 +19,7 @@ export type Statement =
   | { kind: "commit" | "rollback" }
   | { kind: "savepoint" | "rollback_to"; name: string }
   /** A "call" is a query with a function that may write. A "write" changes rows, and any "other" statement may. */
-  | { kind: "read" | "call" | "write" | "set" | "other" };
+  | { kind: "read" | "call" | "lock" | "write" | "set" | "other" };
 
 const COMMENTS = String.raw`--[^\n]*|/\*[^]*?\*/`;
 const LITERALS_AND_COMMENTS: Record<Dialect, RegExp> = {
@@ -44,10 +44,12 @@ const TRANSACTION_CONTROL =
 const SESSION_LOCK = /\b(pg_(?:try_)?advisory_lock(?:_shared)?|get_lock)\s*\(/;
 const READ = /^[(\s]*(?:select|with|values|table|show)\b/;
 const NOT_A_READ = /;|\b(?:insert|update|delete|merge|into|share|set_config|pg_notify|pg_\w*advisory\w*)\b/;
+const LOCKING = /\bfor\s+(?:update|share|no\s+key|key)\b|\bshare\s+mode\b|_advisory_xact_lock/;
 const CALL = /\b(\w+)\s*\(/g;
 const HARMLESS_BEFORE_PARENTHESIS = new Set(
-  `all and any array as avg by case cast coalesce concat count else exists extract filter from having in join lateral lower max min
-  not now nullif on or over row select sum then union upper using values when where`.split(/\s+/),
+  `abs all and any array as avg by case cast coalesce concat count date_trunc else exists extract filter from having in join
+  json_agg json_build_array json_build_object lateral length lower max min not now nullif on or over round row row_number select
+  sum then union upper using values when where`.split(/\s+/),
 );
 const WRITE = /^(?:insert|update|delete|merge|replace|truncate)\b/;
 
@@ -82,6 +84,9 @@ export function classify(sql: string, dialect: Dialect, resource: string): State
   if (READ.test(code) && !NOT_A_READ.test(code)) {
     const hasCall = [...code.matchAll(CALL)].some(([, name]) => !HARMLESS_BEFORE_PARENTHESIS.has(name!));
     return { kind: hasCall ? "call" : "read" };
+  }
+  if (READ.test(code) && LOCKING.test(code)) {
+    return { kind: "lock" };
   }
   if (/^(?:set|use)\b/.test(code)) {
     return { kind: "set" };

@@ -6,6 +6,7 @@ import { errors } from "../catalog.js";
 import { warn } from "../client.js";
 import { outside, storage } from "../context.js";
 import { describe } from "../errors.js";
+import { ignore } from "../time.js";
 import type { HandlerResult, IncomingRequest, ServeOptions, ServeResult } from "../transaction/api.js";
 import { Server } from "../transaction/serve.js";
 import { contextTransaction } from "../transaction/transaction.js";
@@ -13,6 +14,10 @@ import { BRANCHES_HEADER } from "../wire/names.js";
 
 /** Marks a request that has passed the middleware, which an application may have installed twice. */
 const SEEN = Symbol.for("vow-sdk.seen");
+
+const BODY_EVENTS: (string | symbol)[] = ["data", "readable", "end"];
+
+type Listener = ((...values: unknown[]) => void) & { listener?: object };
 
 /**
  * Returns a middleware that runs a request in its caller's transaction, or as a saga step. It sends the response only
@@ -36,7 +41,10 @@ export function middleware<Native extends IncomingMessage = IncomingMessage>(opt
     }
 
     const buffered = new BufferedResponse(response, server);
-    const handle = () => buffered.capture(next);
+    const handle = () => {
+      bindBody(native);
+      return buffered.capture(next);
+    };
     server
       .serve(request, handle)
       .then((result) => outside(() => buffered.send(result)))
@@ -55,23 +63,39 @@ function toIncomingRequest<Native extends IncomingMessage>(native: Native): Inco
  * otherwise continue without the transaction, and their writes would commit alone.
  */
 function bindListeners(emitter: EventEmitter): void {
-  const on = emitter.on.bind(emitter);
+  for (const method of ["on", "addListener", "prependListener"] as const) {
+    const add = emitter[method];
+    emitter[method] = (event, listener) => add.call(emitter, event, bindListener(emitter, event, listener));
+  }
+}
 
-  emitter.on = emitter.addListener = (event, listener: ((...values: unknown[]) => void) & { listener?: object }) => {
-    const scope = storage.getStore();
-    if (!scope) {
-      return on(event, listener);
+function bindListener(emitter: EventEmitter, event: string | symbol, listener: Listener): Listener {
+  const scope = storage.getStore();
+  if (!scope) {
+    return listener;
+  }
+
+  const transaction = contextTransaction();
+  if (transaction && BODY_EVENTS.includes(event)) {
+    transaction.hasReadRequestBody = true;
+  }
+
+  // The member `listener` lets off() find a wrapper. If the listener has one, it is itself a wrapper, from once().
+  const bound = (...values: unknown[]) => {
+    if (listener.listener) {
+      emitter.off(event, bound);
     }
-
-    // The member `listener` lets off() find a wrapper. If the listener has one, it is itself a wrapper, from once().
-    const bound = (...values: unknown[]) => {
-      if (listener.listener) {
-        emitter.off(event, bound);
-      }
-      storage.run(scope, () => listener.apply(emitter, values));
-    };
-    return on(event, Object.assign(bound, { listener: listener.listener ?? listener }));
+    storage.run(scope, () => listener.apply(emitter, values));
   };
+  return Object.assign(bound, { listener: listener.listener ?? listener });
+}
+
+/** Keeps the body in the transaction even if earlier middleware has begun to read it. */
+function bindBody(request: EventEmitter): void {
+  const scope = storage.getStore();
+  const emit = request.emit.bind(request);
+  request.emit = (event, ...values) =>
+    BODY_EVENTS.includes(event) ? storage.run(scope, emit, event, ...values) : emit(event, ...values);
 }
 
 /** A response from inside `transaction()` would precede the commit, which can still fail. */
@@ -104,7 +128,7 @@ class BufferedResponse {
   #status: number | undefined;
   #headers: OutgoingHttpHeaders = {};
   #hasEnded = false;
-  #restore = () => {};
+  #restore = ignore;
 
   constructor(response: ServerResponse, server: Pick<Server, "admitsBody">) {
     this.#response = response;
@@ -120,8 +144,11 @@ class BufferedResponse {
 
     return new Promise((resolve, reject) => {
       const write = (chunk: unknown, ...rest: unknown[]) => {
-        storage.run(scope, () => this.#write(chunk, rest));
-        return true;
+        const fits = storage.run(scope, () => this.#write(chunk, rest));
+        if (!fits) {
+          reject(transaction.failure);
+        }
+        return fits;
       };
 
       const end = (chunk: unknown, ...rest: unknown[]) => {
@@ -132,7 +159,7 @@ class BufferedResponse {
         }
 
         const callback = [chunk, ...rest].find((argument) => typeof argument === "function");
-        response.once("finish", (callback as (() => void) | undefined) ?? (() => {}));
+        response.once("finish", (callback as (() => void) | undefined) ?? ignore);
         write(chunk === callback ? undefined : chunk, rest[0] === callback ? undefined : rest[0]);
 
         this.#hasEnded = true;
@@ -144,11 +171,15 @@ class BufferedResponse {
       this.#replace({
         writeHead: { value: (status: number, ...rest: unknown[]) => this.#writeHead(status, rest), writable: true },
         flushHeaders: { value: () => write(undefined), writable: true },
+        _implicitHeader: { value: () => write(undefined), writable: true },
         write: { value: write, writable: true },
         end: { value: end, writable: true },
         headersSent: { get: () => this.#status !== undefined },
         writableEnded: { get: () => this.#hasEnded },
       });
+
+      // A handler whose response is too large may go on writing after the error has been sent.
+      response.on("error", ignore);
 
       // After a disconnect, a framework may stop the handler without a response.
       const onClose = () => reject(new Error("the caller has disconnected"));
@@ -208,7 +239,8 @@ class BufferedResponse {
     return this.#response;
   }
 
-  #write(chunk: unknown, [encoding, callback]: unknown[]): void {
+  /** Returns false if the body has become too large. */
+  #write(chunk: unknown, [encoding, callback]: unknown[]): boolean {
     const isData = typeof chunk === "string" || ArrayBuffer.isView(chunk);
     if (chunk && !isData) {
       throw Object.assign(new TypeError("The chunk must be a string or a Uint8Array"), {
@@ -226,15 +258,17 @@ class BufferedResponse {
         chunk as string,
         typeof encoding === "string" ? (encoding as BufferEncoding) : undefined,
       );
-      if (this.#server.admitsBody((this.#bytes += bytes.length))) {
-        this.#chunks.push(bytes);
+      if (!this.#server.admitsBody((this.#bytes += bytes.length))) {
+        return false;
       }
+      this.#chunks.push(bytes);
     }
 
     const onWritten = [encoding, callback].find((argument) => typeof argument === "function");
     if (onWritten) {
       process.nextTick(onWritten as () => void);
     }
+    return true;
   }
 
   #setHeaders(headers: OutgoingHttpHeaders): void {

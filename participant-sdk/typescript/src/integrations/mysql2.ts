@@ -14,6 +14,8 @@ import { contextTransaction } from "../transaction/transaction.js";
 import {
   type Callback,
   callBack,
+  callbackOf,
+  type Driver,
   corePool,
   type EnlistOptions,
   guardDriver,
@@ -44,6 +46,14 @@ const classes = { ...mysql, ...promises, Pool: (mysql as unknown as { Pool: unkn
 /** Keeps the settings of the application's pool from changing the SDK's statements and results. */
 const PLAIN_QUERY = { rowsAsArray: true, nestTables: false, namedPlaceholders: false, typeCast: true };
 
+const driver: Driver = {
+  enlist: "enlistMysql()",
+  reject(error, parameters) {
+    const callback = callbackOf(parameters, "onResult");
+    return callback ? process.nextTick(callback, error) : failedQuery(error);
+  },
+};
+
 /**
  * Makes a pool of `mysql2` or `mysql2/promise` take part in transactions, and returns it. An agent must serve its database
  * under this name. Outside a transaction, the pool is unchanged.
@@ -59,8 +69,8 @@ export function enlistMysql<P extends mysql.Pool | promises.Pool>(
     throw errors.badOptions(`cannot enlist '${name}': that is not a pool of mysql2`, "create it with createPool()");
   }
 
-  guardDriver(classes.Pool.prototype, ["getConnection"], "pool", "enlistMysql()");
-  guardDriver(mysql.Connection.prototype, ["query", "execute", "prepare", "addCommand"], "connection", "enlistMysql()");
+  guardDriver(driver, classes.Pool.prototype, ["getConnection"], "pool");
+  guardDriver(driver, mysql.Connection.prototype, ["query", "execute", "prepare", "addCommand"], "connection");
 
   const plainGetConnection = pool.getConnection.bind(pool);
   const database: Database = {
@@ -252,12 +262,13 @@ function splitArguments([first, second]: unknown[]): [values: unknown, callback:
   return [Array.isArray(first) ? [...first] : first, second as Callback | undefined];
 }
 
-/** Returns a query that reports an error to its listeners, or through its stream. */
 function withoutCallback(session: Session): object {
-  const error = session.unsupported(
-    "a stream, or a query without a callback,",
-    "use mysql2/promise, and read many rows in pages",
-  );
+  const remedy = "use mysql2/promise, and read many rows in pages";
+  return failedQuery(session.unsupported("a stream, or a query without a callback,", remedy));
+}
+
+/** Returns a query that reports the error to its listeners, or through its stream. */
+function failedQuery(error: Error): object {
   const query = new EventEmitter();
   process.nextTick(() => query.listenerCount("error") > 0 && query.emit("error", error));
   return Object.assign(query, { stream: () => new Readable().destroy(error) });

@@ -13,6 +13,8 @@ import { contextTransaction } from "../transaction/transaction.js";
 import {
   type Callback,
   callBack,
+  callbackOf,
+  type Driver,
   type EnlistOptions,
   guardDriver,
   register,
@@ -25,6 +27,20 @@ const CANCEL_TIMEOUT_MS = 2000;
 
 /** Keeps the application's type parsers from changing the SDK's results. */
 const AS_TEXT = { getTypeParser: () => (text: string) => text } as pg.CustomTypesConfig;
+
+const driver: Driver = {
+  enlist: "enlistPostgres()",
+  reject(error, parameters) {
+    const [config] = parameters;
+    if (isSubmittable(config)) {
+      process.nextTick(() => config.handleError(error));
+      return config;
+    }
+
+    const callback = callbackOf(parameters, "callback");
+    return callback ? process.nextTick(callback, error) : Promise.reject(error);
+  },
+};
 
 /**
  * Makes a pool take part in transactions, and returns it. An agent must serve its database under this name. Outside a
@@ -39,9 +55,9 @@ export function enlistPostgres<Pool extends pg.Pool>(name: string, pool: Pool, o
 
   // The application may have another copy of the driver than the one that this module has imported.
   for (const prototype of [pg.Pool.prototype, Object.getPrototypeOf(pool) as object]) {
-    guardDriver(prototype, ["connect"], "pool", "enlistPostgres()");
+    guardDriver(driver, prototype, ["connect"], "pool");
   }
-  guardDriver(Client.prototype, ["query"], "connection", "enlistPostgres()");
+  guardDriver(driver, Client.prototype, ["query"], "connection");
 
   const plainConnect = pool.connect.bind(pool) as (callback?: Callback) => Promise<pg.PoolClient>;
   const database: Database = {
@@ -88,39 +104,34 @@ class SessionClient extends EventEmitter {
 
   readonly release = (error?: unknown): void => this.#session.release(Boolean(error));
 
-  query(config: string | (pg.QueryConfig & { callback?: Callback }), ...rest: unknown[]): unknown {
-    const { callback: ownCallback, ...query } =
-      typeof config === "string" ? { text: config, callback: undefined } : config;
-    if (typeof (config as Partial<pg.Submittable>).submit === "function") {
-      const error = this.#session.unsupported(
-        "a cursor, a stream or COPY",
-        "read the rows in pages, or use DECLARE and FETCH",
-      );
-      process.nextTick(() => (config as unknown as { handleError: Callback }).handleError(error));
-      return config;
+  query(...parameters: [config: string | pg.QueryConfig, values?: unknown, callback?: unknown]): unknown {
+    const [config, givenValues] = parameters;
+    if (isSubmittable(config)) {
+      const remedy = "read the rows in pages, or use DECLARE and FETCH";
+      return driver.reject(this.#session.unsupported("a cursor, a stream or COPY", remedy), parameters);
     }
 
-    const callback = (rest.find((argument) => typeof argument === "function") as Callback | undefined) ?? ownCallback;
-    const values = typeof rest[0] === "object" ? rest[0] : undefined;
+    // The statement runs later, so it needs a copy of the values. A template library has getters, which a spread omits.
+    const query = typeof config === "string" ? { text: config } : config;
+    const original = Array.isArray(givenValues) ? givenValues : query.values;
+    const { text, name } = query;
+    const values = original && [...original];
 
-    // A template library may provide the text through a getter, which a copy lacks.
-    const complete =
-      typeof config === "string" ? query : { ...query, text: config.text, values: config.values, name: config.name };
-    const execute = ({ native }: Connection) => (native as pg.PoolClient).query(complete, values as unknown[]);
-    const result = this.#session
-      .run(complete.text, values ?? (complete as pg.QueryConfig).values, execute)
-      .then(
-        (real) =>
-          real ?? { command: complete.text.trim().split(/\W/)[0]!.toUpperCase(), rowCount: null, rows: [], fields: [] },
-      );
+    const complete = { ...query, text, name, values, callback: undefined };
+    const execute = ({ native }: Connection) => (native as pg.PoolClient).query(complete);
+    const result = this.#session.run(text, values, execute).then((real) => real ?? emptyResult(text));
 
-    return callback
-      ? callBack(
-          result.then((value) => [value]),
-          callback,
-        )
-      : result;
+    const callback = callbackOf(parameters, "callback");
+    return callback ? callBack(Promise.all([result]), callback) : result;
   }
+}
+
+function emptyResult(sql: string): pg.QueryResult {
+  return { command: /\w+/.exec(sql)![0].toUpperCase(), rowCount: null, oid: 0, rows: [], fields: [] };
+}
+
+function isSubmittable(config: unknown): config is pg.Submittable & { handleError(error: Error): void } {
+  return typeof (config as Partial<pg.Submittable> | undefined)?.submit === "function";
 }
 
 /** The real connection of a branch. */

@@ -66,12 +66,19 @@ export function corePool(pool: EventEmitter): EventEmitter {
   return (pool as { pool?: EventEmitter }).pool ?? pool;
 }
 
+/** @internal The parts of the check for other pools and connections that depend on the driver. */
+export interface Driver {
+  /** The name of its function that enlists a pool. */
+  enlist: string;
+  /** Reports the error of a call with these parameters as the driver would, and returns the call's result. */
+  reject(error: Error, parameters: unknown[]): unknown;
+}
+
 /**
  * @internal Makes these methods of all the driver's pools or connections fail in a transaction, because their statements
- * would commit alone. The SDK calls them outside the transaction. A prepared statement of mysql2 passes only through
- * `addCommand`.
+ * would commit alone. The SDK calls them outside the transaction.
  */
-export function guardDriver(prototype: object, methods: string[], subject: string, enlist: string): void {
+export function guardDriver(driver: Driver, prototype: object, methods: string[], subject: string): void {
   if (guardedPrototypes.has(prototype)) {
     return;
   }
@@ -86,18 +93,23 @@ export function guardDriver(prototype: object, methods: string[], subject: strin
         return original.apply(this, parameters);
       }
 
+      // Of mysql2's commands, only the execution of a prepared statement passes through no other method.
       const role = roles.get(this);
-      const [first] = parameters as [{ onResult?: Callback; statement?: object }?];
-      const isStatement = method !== "addCommand" || first?.statement;
+      const isStatement = method !== "addCommand" || "statement" in (parameters[0] as object);
       if (!transaction.isActive || role === "exempt" || !isStatement) {
         return outside(() => original.apply(this, parameters));
       }
 
-      const error = transaction.fail(role ? errors.earlierSession(role.name) : errors.poolNotEnlisted(subject, enlist));
-      const callback = parameters.find((parameter) => typeof parameter === "function") ?? first?.onResult;
-      return callback ? process.nextTick(callback as Callback, error) : Promise.reject(error);
+      const error = role ? errors.earlierSession(role.name) : errors.poolNotEnlisted(subject, driver.enlist);
+      return driver.reject(transaction.fail(error), parameters);
     };
   }
+}
+
+/** @internal Returns the callback among the parameters, or in this member of the first. */
+export function callbackOf(parameters: unknown[], member: string): Callback | undefined {
+  const candidates = [...parameters, (parameters[0] as Record<string, unknown> | undefined)?.[member]];
+  return candidates.find((candidate) => typeof candidate === "function") as Callback | undefined;
 }
 
 /** @internal Passes the result of the promise to a driver's callback, whose own exception must not be swallowed. */

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { errors } from "../catalog.js";
-import { client, rejectUnknownOptions, validTimeout } from "../client.js";
+import { client, rejectUnknownOptions, validTimeout, warn } from "../client.js";
 import { storage, within } from "../context.js";
 import { type Isolation, validIsolation } from "../database/statements.js";
 import { describe, OutcomeUnknownError } from "../errors.js";
-import { Deadline, Queue, settlesWithin } from "../time.js";
+import { Deadline, ignore, settlesWithin } from "../time.js";
 import { traced, traceparent } from "../tracing.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
 import { formatLabels, type Labels, ROOT_PATH, truncate, XID } from "../wire/names.js";
@@ -144,7 +144,11 @@ class Attempt extends BaseTransaction {
 
     // The thrown error alone does not decide, because it may come from another transaction.
     const isTransient = this.failure?.retryable && this.failure.code !== errors.noCoordinator.code;
-    const willRetry = mayRetry && Boolean(isTransient) && !(error instanceof OutcomeUnknownError);
+    let willRetry = mayRetry && Boolean(isTransient) && !(error instanceof OutcomeUnknownError);
+    if (willRetry && this.hasReadRequestBody) {
+      warn(`'${this.name}' is not retried, because it has read the body of its request`);
+      willRetry = false;
+    }
 
     if (this.isRegistered && this.failure?.outcome !== "unknown") {
       await this.#awaitRollback(error, willRetry);
@@ -314,10 +318,12 @@ function join<T>(
   return outer.track(`the transaction '${name}'`, async () => {
     outer.requireIsolation(isolation);
     outer.label(labels);
+
+    let end = ignore;
+    const ended = new Promise<void>((resolve) => (end = resolve));
+    const nesting = [...(storage.getStore()?.nesting ?? []), ended];
     try {
-      // Row locks do not separate the functions of one transaction, so concurrent ones take turns.
-      const run = () => within({ transaction: outer, nested: new Queue() }, () => work(outer));
-      const result = requireSettled(outer, await storage.getStore()!.nested!.run(run));
+      const result = requireSettled(outer, await within({ transaction: outer, nesting }, () => work(outer)));
       if (isErrorResponse(result)) {
         preventCommit("has returned an error response");
       }
@@ -325,6 +331,9 @@ function join<T>(
     } catch (error) {
       preventCommit(`has failed: ${describe(error)}`);
       throw error;
+    } finally {
+      outer.lockHolders.delete(ended);
+      end();
     }
   });
 }

@@ -73,7 +73,11 @@ export class Session {
       }
 
       const statement = classify(sql, this.#branch.database.dialect, this.#resource);
-      return this.#queue.run(() => this.#dispatch(statement, sql, values, execute));
+      const nesting = (other === this.#transaction && storage.getStore()?.nesting) || [];
+      return this.#queue.run(async () => {
+        await this.#awaitLockHolders(statement, nesting);
+        return this.#dispatch(statement, sql, values, execute);
+      });
     });
   }
 
@@ -98,6 +102,25 @@ export class Session {
       await this.#end("rollback");
     };
     this.#queue.run(close).catch(ignore); // The transaction has recorded any error.
+  }
+
+  /**
+   * Takes the place of row locks, which do not separate the concurrent functions of one transaction. Once a nested function
+   * has locked rows, the others can only read until it ends.
+   */
+  async #awaitLockHolders({ kind }: Statement, nesting: readonly Promise<void>[]): Promise<void> {
+    if (kind !== "lock" && kind !== "write" && kind !== "other") {
+      return;
+    }
+
+    const { lockHolders } = this.#transaction;
+    for (let holder; (holder = [...lockHolders].find((ended) => !nesting.includes(ended)));) {
+      await holder;
+      lockHolders.delete(holder); // Work that its function did not await may have added it again.
+    }
+    if (kind === "lock") {
+      nesting.forEach((ended) => lockHolders.add(ended));
+    }
   }
 
   async #dispatch<T>(
@@ -187,10 +210,7 @@ export class Session {
       open.effectsAtSavepoint.set(statement.name, open.effects);
     } else if (statement.kind === "rollback_to") {
       this.#requireNoEffects(open.effects - (open.effectsAtSavepoint.get(statement.name) ?? 0));
-    } else if (
-      (statement.kind === "set" || statement.kind === "other") &&
-      this.#branch.database.dialect === "postgres"
-    ) {
+    } else if (["set", "lock", "other"].includes(statement.kind) && this.#branch.database.dialect === "postgres") {
       await this.#saveSettings(open, localSettings(sql, values));
     }
   }

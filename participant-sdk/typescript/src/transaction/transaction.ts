@@ -7,7 +7,7 @@ import { storage, within } from "../context.js";
 import type { Branch, Database, Owner } from "../database/branch.js";
 import { isStricter, type Isolation } from "../database/statements.js";
 import { VowError } from "../errors.js";
-import { type Deadline, Queue } from "../time.js";
+import type { Deadline } from "../time.js";
 import { traced } from "../tracing.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
 import { formatLabels, isRegistered, type Labels, type Preparation } from "../wire/names.js";
@@ -41,6 +41,10 @@ export abstract class BaseTransaction implements Transaction, Owner {
   readonly calls = new Calls(this);
   /** Each branch has at most one, because they share its savepoint. */
   readonly openSessions = new Map<Branch, OpenSession>();
+  /** The ends of the running nested functions that have locked rows. */
+  readonly lockHolders = new Set<Promise<void>>();
+  /** True if another attempt would find its input consumed. */
+  hasReadRequestBody = false;
   /** The xid, once it is known. */
   knownXid: string | undefined;
 
@@ -213,7 +217,7 @@ export abstract class BaseTransaction implements Transaction, Owner {
   protected async execute<T>(work: () => T | PromiseLike<T>): Promise<T> {
     const timer = setTimeout(() => this.#expire(), this.deadline.remainingMs);
     try {
-      const result = await within({ transaction: this, nested: new Queue() }, work);
+      const result = await within({ transaction: this }, work);
       await this.endWork();
       await within(undefined, () => this.#complete());
       this.#state = "finished";
