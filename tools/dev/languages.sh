@@ -48,11 +48,16 @@ need_python_packages() { # MANIFEST PIP_ARGUMENT...
 
 # Puts Node.js 20.19 or later in PATH, as the libraries in the tests require. Debian 12's is too old.
 need_node() {
-  local version
-  version=$(node --version 2>/dev/null) && command -v npm >/dev/null &&
-    printf '%s\n' v20.19 "$version" | sort --version-sort --check=quiet && return
+  has_node || grep -q bookworm /etc/os-release || need_packages_of npm
+  has_node && return
   need_conda_environment "$node_prefix" "nodejs>=20.19"
   PATH=$node_prefix/bin:$PATH
+}
+
+has_node() {
+  local version
+  version=$(node --version 2>/dev/null) && command -v npm >/dev/null &&
+    printf '%s\n' v20.19 "$version" | sort --version-sort --check=quiet
 }
 
 # Builds participant-sdk/typescript and its conformance program in place.

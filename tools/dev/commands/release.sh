@@ -8,7 +8,7 @@
 #   image      the container image as an archive; needs Docker
 #   chart      the Helm chart; needs Helm, or micromamba to install it
 #   sdks       the wheel of the Python SDK, the source of the Go SDK, a Maven repository with the Java SDK, and the
-#              npm package of the TypeScript SDK
+#              npm package of the TypeScript SDK; needs Node.js 20, or micromamba to install it
 #
 # The files are for this machine's architecture. Vow is compiled twice: in build/release for the first two parts, and in
 # Docker for the next two. VOW_BINARY names the binary for the archive, instead of building it.

@@ -125,7 +125,7 @@ function redirect(pool: Pool, database: Database): void {
   }
 }
 
-/** What the pool hands out in a transaction. */
+/** The connection that the pool returns in a transaction. */
 class SessionConnection extends EventEmitter {
   readonly config: object;
   readonly format: Pool["format"];

@@ -91,7 +91,7 @@ export function enlistPostgres<Pool extends pg.Pool>(name: string, pool: Pool, o
   return pool;
 }
 
-/** What the pool hands out in a transaction. */
+/** The client that the pool returns in a transaction. */
 class SessionClient extends EventEmitter {
   readonly escapeIdentifier = pg.Client.prototype.escapeIdentifier;
   readonly escapeLiteral = pg.Client.prototype.escapeLiteral;

@@ -93,7 +93,7 @@ export function guardDriver(driver: Driver, prototype: object, methods: string[]
         return original.apply(this, parameters);
       }
 
-      // Of mysql2's commands, only the execution of a prepared statement passes through no other method.
+      // In mysql2, a prepared statement bypasses query() and execute(), and calls addCommand() directly.
       const role = roles.get(this);
       const isStatement = method !== "addCommand" || "statement" in (parameters[0] as object);
       if (!transaction.isActive || role === "exempt" || !isStatement) {

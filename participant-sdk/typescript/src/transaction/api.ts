@@ -71,7 +71,7 @@ export interface HandlerResult {
   branches?: string | null;
 }
 
-/** What to send for a request. The handler's own header `vow-branches` must not be sent. */
+/** The response for a request. The handler's own header `vow-branches` must not be sent. */
 export type ServeResult =
   | { kind: "handler"; branches?: string }
   | { kind: "replacement"; status: number; headers: Record<string, string>; body: Uint8Array };

@@ -27,7 +27,7 @@ class LibraryTransaction implements OpenSession {
 }
 
 /**
- * What a library takes for a connection of its own. All sessions of a transaction share the connection of its branch,
+ * A connection as a library sees it. All sessions of a transaction share the connection of its branch,
  * and a session's own transaction becomes a savepoint. Savepoints cannot interleave, so while one session has begun,
  * the others can only read.
  */
