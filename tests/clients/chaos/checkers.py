@@ -68,10 +68,15 @@ def alarms(system, history, options):
 
 def audit(system, history, options):
     databases = [f"--db={service.name}={service.database.url}" for service in system.services]
-    try:
-        system.cluster.vow("audit", *databases, *(retentions.AUDIT_FLAGS if options.short_retentions else ()))
-    except OSError as error:
-        yield str(error).partition(" failed: ")[2]
+    # A new connection gets no response if it happens to reuse the port of one that a failover has silenced.
+    for is_last in (False, True):
+        try:
+            system.cluster.vow("audit", *databases, *(retentions.AUDIT_FLAGS if options.short_retentions else ()))
+            return
+        except OSError as error:
+            if is_last or "the server did not respond" not in str(error):
+                yield str(error).partition(" failed: ")[2]
+                return
 
 
 def processes(system, history, options):
