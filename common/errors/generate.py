@@ -1,6 +1,7 @@
 """Writes the files that are generated from the error catalog, and compares its codes with the sources."""
 
 import argparse
+import os
 import sys
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from outputs import render
 ROOT = Path(__file__).resolve().parents[2]
 SOURCE_DIRECTORIES = ("agent", "cli", "common", "coordinator", "participant-sdk", "storage", "testkit", "thrift")
 SOURCE_SUFFIXES = (".h", ".cc", ".go", ".py", ".java", ".js", ".ts", ".thrift")
+NPM_DIRECTORIES = ("node_modules", "dist", "build")
 # The codes of verdicts, reasons and API errors derive from enums, with which catalog_test.cc compares them.
 ENUM_PREFIXES = ("VOW-2", "VOW-3")
 
@@ -18,15 +20,20 @@ def codes_in(name):
     return set(CODE.findall((ROOT / name).read_text("utf-8")))
 
 
+def files_in(root):
+    for directory, subdirectories, names in os.walk(root):
+        subdirectories[:] = [name for name in subdirectories if name not in NPM_DIRECTORIES]
+        yield from (Path(directory, name) for name in names)
+
+
 def hand_written_sources(generated):
     """Yields the paths of the product's sources, without tests."""
     for directory in SOURCE_DIRECTORIES:
-        for path in sorted((ROOT / directory).rglob("*")):
+        for path in sorted(files_in(ROOT / directory)):
             name = path.relative_to(ROOT).as_posix()
             is_test = "/tests/" in name or "/src/test/" in name or name.endswith("_test.go")
-            is_npm_output = "/node_modules/" in name or "/typescript/dist/" in name or "/typescript/build/" in name
             is_catalog = name in generated or path.match("common/errors/*.py")
-            if path.suffix in SOURCE_SUFFIXES and not is_test and not is_npm_output and not is_catalog:
+            if path.suffix in SOURCE_SUFFIXES and not is_test and not is_catalog:
                 yield name
 
 
