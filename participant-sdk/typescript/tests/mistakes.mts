@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { get } from "node:http";
 import { describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import express from "express";
 import pg from "pg";
@@ -86,8 +85,11 @@ for (const database of databases) {
       assert.deepEqual(await database.names(), ["b"]);
     });
 
-    test("a timer that outlives the transaction", async () => {
-      const { late } = await transaction("test", () => ({ late: sleep(50).then(() => database.insert("a")) }));
+    test("work that starts after the transaction", async () => {
+      const finished = barrier(2);
+      const { late } = await transaction("test", () => ({ late: finished().then(() => database.insert("a")) }));
+
+      await finished();
       await rejectsWith(5005, /finished/, late);
       assert.deepEqual(await database.names(), []);
     });
