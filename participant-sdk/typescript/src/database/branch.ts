@@ -140,6 +140,10 @@ export abstract class Branch {
         this.#isRunningStatement = true;
         return await this.#await(() => statement(connection));
       } catch (error) {
+        // A demoted server still responds, so the pool would never replace its connections.
+        if (this.isReadOnly(error)) {
+          this.closesAfter = "anything";
+        }
         this.onError(error, sql, connection.isLost);
         throw this.#failure ?? error;
       } finally {
@@ -241,6 +245,8 @@ export abstract class Branch {
 
   /** Examines the failure of one of the application's statements. */
   protected abstract onError(error: unknown, sql: string, isLost: boolean): void;
+  /** Returns whether the server has rejected a write because it is read-only. */
+  protected abstract isReadOnly(error: unknown): boolean;
   protected abstract beginError(error: unknown): VowError;
   protected abstract prepareError(error: unknown): VowError;
   /** Returns whether a prepare or a commit with this error may have taken effect. */

@@ -5,6 +5,7 @@ import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.j
 
 const NO_SUCH_TABLE = 1146;
 const LOCK_WAIT_TIMEOUT = 1205;
+const READ_ONLY = [1290, 1836];
 const CONNECTION_LOST = 2013;
 
 /** The session's own settings wait in user variables, which costs no round trip. */
@@ -79,6 +80,10 @@ export class MysqlBranch extends Branch {
     if ((isServerError(error) || isFatal) && mysqlError(numberOf(error)).retryable) {
       this.owner.onTransientError(error, numberOf(error) === LOCK_WAIT_TIMEOUT);
     }
+  }
+
+  protected isReadOnly(error: unknown): boolean {
+    return READ_ONLY.includes(numberOf(error));
   }
 
   protected beginError(error: unknown): VowError {

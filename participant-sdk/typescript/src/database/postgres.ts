@@ -6,6 +6,7 @@ import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.j
 const NONCE = "pg_catalog.current_setting('vow.nonce')::bigint";
 
 const ABORTED = "25P02";
+const READ_ONLY = "25006";
 const LOCK_NOT_AVAILABLE = "55P03";
 const TRANSIENT = /^(?:08|57P|40|55P03|25006)/;
 /** The SDK's own statements are retried after these errors too. */
@@ -81,6 +82,10 @@ export class PostgresBranch extends Branch {
     if (TRANSIENT.test(state) && !(isLockTimeout && /\bnowait\b/i.test(sql))) {
       this.owner.onTransientError(error, isLockTimeout);
     }
+  }
+
+  protected isReadOnly(error: unknown): boolean {
+    return stateOf(error) === READ_ONLY;
   }
 
   protected beginError(error: unknown): VowError {

@@ -203,6 +203,19 @@ class Failover(StatelessTest):
 
         self.on_pairs(scenario)
 
+    def test_pool_leaves_a_primary_that_has_become_read_only(self):
+        def scenario(bank, pair, service):
+            self.assert_outcome(bank.transfer("xa").run(), "committed")
+            pair.fail_primary("read_only")
+            wait_until("a write is rejected", lambda: bank.transfer("xa").run()["outcome"] == "rolled_back")
+
+            # The requests continue meanwhile, because a pool may close an idle connection by itself.
+            promoting = background.submit(pair.promote)
+            wait_until("a branch votes", lambda: try_to_prepare(bank, service), RESUME_TIMEOUT).commit()
+            promoting.result()
+
+        self.on_pairs(scenario)
+
     def test_prepare_that_the_standby_lacks_does_not_vote(self):
         def scenario(bank, pair, service):
             def stop_standby():

@@ -5,6 +5,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.SQLWarning;
 import java.sql.Statement;
+import java.util.Set;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Function;
 import java.util.stream.Stream;
@@ -17,6 +18,7 @@ import vow.internal.Timers;
  */
 public abstract sealed class Branch permits JdbcBranch, XaBranch {
   static final int LOCK_TIMEOUT_SECONDS = 2;
+  private static final Set<Integer> MYSQL_READ_ONLY = Set.of(1290, 1836);
 
   final Database database;
   final Connection connection;
@@ -27,6 +29,7 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   private boolean isReleased;
   private volatile Statement running; // the application's
   private volatile boolean isCancelled;
+  private boolean mayBeDemoted; // The server has rejected a write.
 
   interface Action {
     void run() throws SQLException;
@@ -67,7 +70,10 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   }
 
   /** Notes that a statement of the application has failed. */
-  public void onError(SQLException error) {}
+  public void onError(SQLException error) {
+    mayBeDemoted |=
+        database.isPostgres() ? state(error).equals("25006") : MYSQL_READ_ONLY.contains(error.getErrorCode());
+  }
 
   /** Throws unless this branch can be a part of a two-phase commit. */
   public void requireTwoPhase() {}
@@ -143,7 +149,9 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
 
   /** Returns the connection to the pool. */
   final void release() {
-    if (isCancelled) { // The cancellation may still arrive, and would hit the connection's next user.
+    // A cancellation may still arrive, and would hit the connection's next user. A demoted server still responds, so
+    // the pool would never replace its connections.
+    if (isCancelled || mayBeDemoted) {
       discard();
       return;
     }

@@ -41,6 +41,7 @@ final class PostgresBranch extends XaBranch {
 
   @Override
   public void onError(SQLException error) {
+    super.onError(error);
     if (!state(error).equals(TRANSACTION_ABORTED)) {
       abortingError = error;
     }
