@@ -1,6 +1,7 @@
 """Transfers through one to three services, as `xa` and TCC transactions, sagas and single-database commits."""
 import collections
 import functools
+import itertools
 
 from chaos import retentions
 from chaos.agents import Agents
@@ -20,6 +21,9 @@ HOT_ACCOUNTS = 4
 
 STATELESS_TIMEOUT_MS = 10_000
 
+# Faults alone cannot fail so many calls between two SDKs without one success.
+CONCLUSIVE_CALLS = 30
+
 
 class Bank:
     defaults = {}
@@ -36,7 +40,7 @@ class Bank:
         self._has_short_retentions = options.short_retentions
         self._transfers = []
         self._failing = set()  # the transfers that the application fails on purpose
-        self.checkers = (self.transfers, self.total, *CHECKERS)
+        self.checkers = (self.transfers, self.total, self.calls, *CHECKERS)
 
         placements = self._place(options.sdks, list(system.servers.values()))
         if len(placements) == 1:
@@ -125,6 +129,19 @@ class Bank:
     def total(self, system, history, options):
         if gain := sum(service.database.gain() for service in system.services):
             yield f"the sum of all balances has changed by {gain}"
+
+    def calls(self, system, history, options):
+        """Finds two SDKs that cannot call each other. Their transfers would all roll back, which violates nothing else."""
+        attempts, commits = collections.Counter(), collections.Counter()
+        for operation in history.operations:
+            if "saga" not in operation.modes:
+                pairs = set(itertools.pairwise(service.sdk.name for service in operation.services))
+                attempts.update(pairs)
+                commits.update(pairs if operation.outcome == "committed" else ())
+
+        for (caller, callee), count in attempts.items():
+            if count >= CONCLUSIVE_CALLS and not commits[caller, callee]:
+                yield f"none of the {count} transfers in which {caller} called {callee} has committed"
 
     def statistics(self, history):
         pauses = [injection.pause for injection in history.failovers()]

@@ -1,6 +1,8 @@
 package vow.conformance;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
 import java.util.Locale;
@@ -23,6 +25,7 @@ import vow.spring.web.TrustedCallers;
 public class Bank {
   private final Vow vow;
   private final Worker worker;
+  private final ObjectMapper json = new ObjectMapper();
 
   Bank(Vow vow, Worker worker) {
     this.vow = vow;
@@ -68,8 +71,10 @@ public class Bank {
     }
   }
 
+  /** Parses the body itself, because not every conformance program declares its content type. */
   @PostMapping({"/serve", "/serve/unused"})
-  ResponseEntity<Void> serve(@RequestBody JsonNode work) {
+  ResponseEntity<Void> serve(@RequestBody byte[] body) throws IOException {
+    JsonNode work = json.readTree(body);
     Worker.ignoringErrorsIf(work.path("catch").asBoolean(), () -> worker.run(work));
     int status = work.path("status").asInt(200);
     return ResponseEntity.status(status).location(status / 100 == 3 ? URI.create("/serve") : null).build();
