@@ -35,22 +35,25 @@ need_files() { # PATTERN...
   done
 }
 
-# The container trusts the host's certificate authorities, because a proxy may stand between this network and the registries.
+# A container that downloads trusts the host's certificate authorities, because a proxy may stand before the registries.
+authorities=/usr/local/share/ca-certificates
+online=(--network host --volume "$authorities:$authorities:ro" --volume /etc/ssl/certs/ca-certificates.crt:/host.crt:ro
+  --env PIP_CERT=/host.crt)
+
 run_in() { # IMAGE COMMAND DOCKER_OPTION...
-  local command authorities=/usr/local/share/ca-certificates
+  local command
   read -ra command <<<"/src/tests/release/$2"
-  docker run --rm --init --volume "$PWD:/src:ro" --volume /etc/ssl/certs/ca-certificates.crt:/host.crt:ro \
-    --volume $authorities:$authorities:ro --env PIP_CERT=/host.crt "${@:3}" "$1" "${command[@]}"
+  docker run --rm --init --volume "$PWD:/src:ro" "${@:3}" "$1" "${command[@]}"
 }
 
 test_quick_start() { # RELEASE
   need_files 'vow-*-linux-*.tar.gz' 'vow_server-*.whl' 'vow-*.whl'
-  run_in "debian:${code_names[$1]}-slim" quick_start_test --network host
+  run_in "debian:${code_names[$1]}-slim" quick_start_test "${online[@]}"
 }
 
 test_sdk() { # LANGUAGE
   need_files 'vow-*-linux-*.tar.gz' 'vow-go-*.tar.gz' 'vow-java-*.tar.gz' 'vow-sdk-*.tgz'
-  run_in debian:trixie-slim "sdk_test $1" --network host
+  run_in debian:trixie-slim "sdk_test $1" "${online[@]}"
 }
 
 test_archive() { # RELEASE
@@ -62,7 +65,7 @@ test_archive() { # RELEASE
 
 test_packages() { # RELEASE
   need_files {vow,libvow-dev}"_*+deb$1_*.deb"
-  run_in "debian:${code_names[$1]}-slim" packages_test --network host --tmpfs /run \
+  run_in "debian:${code_names[$1]}-slim" packages_test "${online[@]}" --tmpfs /run \
     --cap-add SYS_ADMIN --cap-add NET_ADMIN --security-opt apparmor=unconfined
 }
 
