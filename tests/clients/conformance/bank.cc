@@ -488,6 +488,11 @@ class Handler final : public Poco::Net::HTTPRequestHandler {
     Bank* const bank = application_.bank.get();
     if (bank != nullptr && request.getURI().starts_with("/serve"))
       return bank->serve(request, response, *body);
+
+    // Seata's client would take the status 200 for completed work.
+    if (request.getURI().starts_with("/serve"))
+      response.setStatusAndReason(HTTPServerResponse::HTTP_SERVICE_UNAVAILABLE);
+
     std::string result = application_.startup_error;
     try {
       const auto scope = enter_context(request.get("traceparent", ""));
@@ -521,6 +526,7 @@ int main() {
     application.bank = bank::open_bank(application.client);
   } catch (const vow::error& cause) {
     application.startup_error = bank::error_response(cause);
+    std::cerr << "cannot open the bank: " << cause.what() << '\n';
   }
   Poco::Net::ServerSocket socket;
   socket.bind(Poco::Net::SocketAddress("127.0.0.1:" + Poco::Environment::get("BANK_PORT")), true, false);
