@@ -299,7 +299,8 @@ def main() -> None:
         response = handle(bank, environ["PATH_INFO"], request, environ.get("HTTP_TRACEPARENT", ""))
 
         body = json.dumps(response).encode()
-        status = f"{request.get('status', 200)} Status"
+        is_unavailable = isinstance(bank, vow.Error) and environ["PATH_INFO"] in ROUTES
+        status = f"{503 if is_unavailable else request.get('status', 200)} Status"
         redirect = [("Location", "/serve")] if status.startswith("3") else []
         start_response(status, [("Content-Type", "application/json"), ("Content-Length", str(len(body))), *redirect])
         return [body]
