@@ -8,13 +8,18 @@ import threading
 from conformance.proxy import shut_down
 
 SO_ATTACH_FILTER, SO_DETACH_FILTER = 26, 27
-BPF_RETURN = 0x06
+BPF_LOAD_BYTE, BPF_JUMP_IF_SET, BPF_RETURN = 0x30, 0x45, 0x06
+TCP_FLAGS_OFFSET, SYN, RST = 13, 0x02, 0x04
 
 
-def drop_packets(end):
-    """Makes the kernel discard all packets for a socket, so that it acknowledges neither data nor keepalive probes."""
-    program = ctypes.create_string_buffer(struct.pack("HBBI", BPF_RETURN, 0, 0, 0))
-    end.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(program)))
+def drop_packets(end, except_flags=0):
+    """Makes the kernel discard the packets for a socket, so that it acknowledges neither data nor keepalive probes."""
+    instructions = [(BPF_LOAD_BYTE, 0, 0, TCP_FLAGS_OFFSET),
+                    (BPF_JUMP_IF_SET, 0, 1, except_flags),
+                    (BPF_RETURN, 0, 0, 0xffffffff),  # keeps the packet
+                    (BPF_RETURN, 0, 0, 0)]
+    program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *fields) for fields in instructions))
+    end.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(instructions), ctypes.addressof(program)))
 
 
 class Address:
@@ -51,8 +56,12 @@ class Address:
     def silence(self):
         """Like `freeze`, but not even TCP responds, as after a host has lost power."""
         with self._lock:
-            for end in (self._listener, *self._forwarded):
-                drop_packets(end)
+            drop_packets(self._listener)
+
+            # A client sends these flags only after it has given up the connection. If they were dropped too, every later
+            # connection that happens to get the same source port would time out.
+            for client in self._forwarded:
+                drop_packets(client, except_flags=SYN | RST)
             self.freeze()
 
     def close(self):
