@@ -4,7 +4,7 @@ import json
 
 from conformance.calls import Caller, Journal, fixed_response, in_sequence
 from conformance.fixture import QUICK, ConformanceTest, background, for_each_sdk, nightly, on_databases, on_postgres
-from conformance.proxy import Network
+from conformance.proxy import Message, Network
 
 SHARED = "/serve/shared"
 STICKY_HOST = "127.0.0.2"
@@ -12,6 +12,7 @@ LOCKED_ACCOUNT = 5
 RESERVE = f"UPDATE account SET reserved = reserved + 1 WHERE id = {LOCKED_ACCOUNT}"
 RELEASE = f"UPDATE account SET reserved = reserved - 1 WHERE id = {LOCKED_ACCOUNT}"
 DUPLICATE_KEY = "INSERT INTO account VALUES (0, 0, 0)"
+REVERT_CALL = Message("database", rb"rollback to savepoint vow_call")
 
 on_both_servers = on_databases("postgres", "mysql")
 
@@ -53,6 +54,18 @@ class Shared(ConformanceTest):
         self.assertEqual(journal.visible(service), [])
         self.assertEqual(caller.commit(), "committed")
         self.assertEqual(journal.final(service), ["first", "second"])
+
+    @on_both_servers
+    def test_branch_that_is_lost_during_an_expected_error_allows_a_retry(self, bank, _, service):
+        journal, caller = Journal(bank), Caller(bank)
+        trap = service.trap("before", REVERT_CALL, lambda: False)
+        reply = caller.call(service, SHARED, {"xa": [journal.write("missing")], "status": 404})
+        trap.wait()
+
+        # The caller cannot continue after the 404, and would report it as the final result.
+        self.assertEqual((reply.branches, reply.problem.get("retryable")), (None, True), reply)
+        self.assertEqual(caller.commit(), "rolled_back")
+        self.assertEqual(journal.final(service), [])
 
     @on_postgres
     def test_work_of_a_lost_response_prevents_the_commit(self, bank, _, service):

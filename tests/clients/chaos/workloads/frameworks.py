@@ -22,6 +22,7 @@ MISSING_ACCOUNT = 0
 REPEATS = {"worker_kill": 14, "service_kill": 6, "leader_kill": 4}
 # No fault explains these errors. The last one means that a response has lost its branches.
 UNEXPECTED_CODES = {error.code for error in ERRORS if error.error_class == "misuse"} | {"VOW-5009"}
+READ_ONLY_CODES = {"VOW-5110", "VOW-5133"}
 
 
 @dataclass
@@ -179,9 +180,13 @@ class Frameworks:
     def errors(self, system, history, options):
         """Checks that every other failure has a code, and that neither it nor its cause blames the application."""
         for transfer in self._transfers:
-            if transfer.status in (None, 201, 402, 422) or may_have_lost_expected_error(transfer, history):
+            if transfer.status in (None, 201, 402, 422):
                 continue
-            if not transfer.code or UNEXPECTED_CODES.intersection(re.findall(r"VOW-\d+", transfer.body)):
+
+            unexpected = UNEXPECTED_CODES.intersection(re.findall(r"VOW-\d+", transfer.body))
+            if overlaps_read_only_primary(transfer, history):
+                unexpected -= READ_ONLY_CODES
+            if unexpected or not transfer.code:
                 yield f"unexpected failure of {transfer}"
 
     def statistics(self, history):
@@ -192,14 +197,13 @@ class Frameworks:
                 "errors_by_code": collections.Counter(sorted(filter(None, (each.code for each in self._transfers))))}
 
 
-def may_have_lost_expected_error(transfer, history):
-    """Returns whether a database fault explains the application's own error page.
+def overlaps_read_only_primary(transfer, history):
+    """Returns whether one of the transfer's databases may have been read-only.
 
-    If a bank loses its shared branch just after its handler has chosen a 404, the caller cannot continue, and gets an
-    error that is not retryable.
+    A worker that has only just started has never seen the database writable, and reports it as misconfigured.
     """
-    servers = {credit.service.database.server.name for credit in transfer.credits if credit.opens}
-    start, end = transfer.operation.start, transfer.operation.end
-    return transfer.status == 500 and not transfer.code and any(
-        injection.target in servers and injection.start <= end and start <= injection.end + injection.pause
-        for injection in history.injections)
+    operation = transfer.operation
+    servers = {service.database.server for service in operation.services}
+    return any(injection.name in ("read_only", "double_failover") and injection.promoted in servers
+               and injection.start <= operation.end and operation.start <= injection.end
+               for injection in history.injections)

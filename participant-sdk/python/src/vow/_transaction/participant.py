@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import time
 from typing import Any
 
@@ -117,9 +116,13 @@ class Participant(Attempt):
         # The caller can continue only if nothing remains of the request, and a nested call may have voted.
         is_clean = not self.calls.begun and not self.recorded_error()
         if isinstance(error, ExpectedError) and is_clean:
-            with contextlib.suppress(Error):
+            try:
                 self._end_shared_calls(keep=False)
                 self.response_headers["vow-branches"] = format_branches(self._shared_names())
+            except Error as failure:
+                # The caller cannot continue, and would take the handler's response for the final result.
+                if failure.retryable:
+                    return failure
 
         for branch in self._shared:
             if transient := branch.database.connector.as_transient(self.name, error):
