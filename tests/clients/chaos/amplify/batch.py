@@ -356,6 +356,18 @@ class Batch:
         if self._control:
             await self._control.call("open_lease", process="barrier", ttl_ms=100)
 
+    async def _try_to_catch_up(self, connections):
+        """Returns false if the node has stopped reading from a connection, whose calls may wait for an hour."""
+        catching_up = asyncio.create_task(self._catch_up(*connections))
+        while not catching_up.done():
+            await asyncio.wait([catching_up], timeout=1)
+            if any(connection.is_saturated() for connection in connections):
+                catching_up.cancel()
+                return False
+
+        await catching_up  # raises its exception
+        return True
+
     def _remember_lease(self, future):
         if not future.cancelled() and "lease" in future.result():
             self.leases.append(int(future.result()["lease"]))
@@ -407,10 +419,10 @@ class Batch:
             total_bytes += burst_bytes
             if not responses or len(sent) >= MAX_REQUESTS:
                 break
-            if route.is_reading and not is_http:
-                await self._catch_up(*connections)
-            else:
+            if is_http or not route.is_reading:
                 await asyncio.wait(responses, timeout=0.1)
+            elif not await self._try_to_catch_up(connections):
+                break
             if len(sent) >= MAX_FUTILE_REQUESTS and all(is_futile(response) for _, response in sent):
                 break
 
