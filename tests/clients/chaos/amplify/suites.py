@@ -10,7 +10,9 @@ class Suite:
     nodes: int
     has_tls: bool
     attacks: tuple
-    node_flags: tuple = ()
+    # Day-long work fills a share of the budget, so the default would make the node's memory depend on the machine's.
+    # This budget admits the 5,000 idle connections.
+    memory_budget_mib: int = 6 << 10
 
 
 LONG_COMMITS = Attack("day-long commits on an unserved resource", calls.commit_long_lived, "committed", 2)
@@ -45,7 +47,7 @@ SUITES = {
     "handshakes": Suite(nodes=3, has_tls=True, attacks=(
         Attack("handshakes on all ports", sockets.flood_handshakes, "handshakes", 6),)),
     # The second attack leaves its principal's quota full. The budget keeps the log below the limit on memory.
-    "tenant": Suite(nodes=3, has_tls=True, node_flags=(f"--memory.budget={512 << 20}",), attacks=(
+    "tenant": Suite(nodes=3, has_tls=True, memory_budget_mib=512, attacks=(
         # The attacker and three nodes saturate two cores, and each commit waits behind the attacker's share of the log.
         Attack("pipelined updates of 64 KiB", calls.update_branches, "overloaded", 4, max_p99_ms=300),
         Attack("unconfirmed branches with a long name", calls.leave_unconfirmed_branches, "unconfirmed"))),

@@ -17,8 +17,8 @@ class Attacks:
 
     def __init__(self, sandbox, options):
         self._suite = SUITES[options.attacks]
-        self.system = System(sandbox, options, list(self._suite.node_flags), nodes=self._suite.nodes,
-                             has_tls=self._suite.has_tls)
+        node_flags = [f"--memory.budget={self._suite.memory_budget_mib}MiB"]
+        self.system = System(sandbox, options, node_flags, nodes=self._suite.nodes, has_tls=self._suite.has_tls)
         self._cluster = self.system.cluster
         self._parties = Parties(sandbox, self._cluster)
         self.next_operation = self._parties.next_operation
