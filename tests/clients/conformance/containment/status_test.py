@@ -1,4 +1,6 @@
 """The resources that `vow status` remembers across a restart of the leader."""
+import time
+
 from conformance.branches import Branch
 from conformance.containment.agent_test import start_agent
 from conformance.containment.scenarios import ContainmentTest, nightly_except
@@ -7,6 +9,9 @@ from conformance.health_test import resources_with
 from conformance.program import Database, inherited_environment
 from conformance.sdks import CPP, PYTHON
 from processes import wait_until
+
+# The leader replicates that it has forgotten a resource within about a second, and no request shows when it has.
+REPLICATION_SECONDS = 2
 
 # Exits normally after one transaction, without closing its client.
 SCRIPT = """
@@ -140,6 +145,7 @@ class NotAbandonedPython(ContainmentTest):
     def test_normal_exit_leaves_no_finding(self):
         def scenario(bank, witness):
             self.run_script(bank, SCRIPT)
+            time.sleep(REPLICATION_SECONDS)
             self.assert_only_witness_is_abandoned(bank, witness)
 
         self.on_servers(scenario, ["postgres"])
