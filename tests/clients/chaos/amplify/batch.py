@@ -361,7 +361,7 @@ class Batch:
         catching_up = asyncio.create_task(self._catch_up(*connections))
         while not catching_up.done():
             await asyncio.wait([catching_up], timeout=1)
-            if any(connection.is_saturated() for connection in connections):
+            if not catching_up.done() and any(connection.may_be_paused() for connection in connections):
                 catching_up.cancel()
                 return False
 

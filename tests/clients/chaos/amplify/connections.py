@@ -18,7 +18,8 @@ from interface import Interface  # noqa: E402
 CLOSED = {"code": "closed"}  # stands for the response of a request whose connection has ended
 # Decoding large responses would only slow the sender down.
 MAX_DECODED_BYTES = 4096
-MAX_CALLS_IN_FLIGHT = 1024  # for each connection; the node reads no further ones
+# The node stops reading from a connection with this many unanswered calls, until half of them have finished.
+MAX_CALLS_IN_FLIGHT = 1024
 
 
 def load_interface(directory):
@@ -84,8 +85,8 @@ class Connection:
     def is_closed(self):
         return self._receiver.done() or self._writer.is_closing()
 
-    def is_saturated(self):
-        return len(self._pending) > MAX_CALLS_IN_FLIGHT and not self.is_closed()
+    def may_be_paused(self):
+        return len(self._pending) > MAX_CALLS_IN_FLIGHT // 2 and not self.is_closed()
 
     def close(self):
         self._writer.transport.abort()
