@@ -357,7 +357,7 @@ class Batch:
             await self._control.call("open_lease", process="barrier", ttl_ms=100)
 
     async def _try_to_catch_up(self, connections):
-        """Returns false if the node has stopped reading from a connection, whose calls may wait for an hour."""
+        """Returns false if the node seems to have paused a connection, whose calls may wait for an hour."""
         catching_up = asyncio.create_task(self._catch_up(*connections))
         while not catching_up.done():
             await asyncio.wait([catching_up], timeout=1)
