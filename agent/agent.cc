@@ -9,11 +9,11 @@
 #include <fmt/format.h>
 
 #include "agent/monitor.h"
-#include "agent/sinks.h"
-#include "coordinator/server/certificate_watcher.h"
-#include "coordinator/server/logging/log.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
-#include "participant-sdk/cpp/inspection/served_database.h"
+#include "agent/serving/served_database.h"
+#include "agent/sinks/sinks.h"
+#include "common/process/certificate_watcher.h"
+#include "common/process/log.h"
+#include "database-tools/participant_database.h"
 
 #include "vow/relay.h"
 

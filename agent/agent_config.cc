@@ -12,8 +12,8 @@
 #include "common/base/strings.h"
 #include "common/base/units.h"
 #include "common/errors/did_you_mean.h"
+#include "common/process/named_service.h"
 #include "coordinator/server/config/config_keys.h"
-#include "coordinator/server/named_service.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 
 #include "vow/relay.h"

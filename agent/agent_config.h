@@ -8,9 +8,9 @@
 
 #include "common/base/endpoint.h"
 #include "common/base/result.h"
-#include "coordinator/server/config/service_settings.h"
-#include "participant-sdk/cpp/inspection/database_url.h"
-#include "participant-sdk/cpp/inspection/serving_options.h"
+#include "common/process/service_settings.h"
+#include "database-tools/database_url.h"
+#include "database-tools/serving_options.h"
 
 namespace vow::agent {
 

@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
+#include "agent/serving/served_database.h"
 #include "common/base/endpoint.h"
-#include "participant-sdk/cpp/inspection/served_database.h"
 
 #include "vow/relay.h"
 

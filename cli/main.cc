@@ -6,7 +6,7 @@
 #include "cli/command_line.h"
 #include "common/base/checksum.h"
 #include "common/base/random.h"
-#include "coordinator/server/logging/log.h"
+#include "common/process/log.h"
 #include "coordinator/server/serve.h"
 
 int main(int argc, char** argv) {

@@ -39,6 +39,8 @@ COPY storage storage
 COPY participant-sdk/cpp participant-sdk/cpp
 COPY coordinator coordinator
 COPY testkit testkit
+COPY relay relay
+COPY database-tools database-tools
 COPY agent agent
 COPY cli cli
 COPY examples examples

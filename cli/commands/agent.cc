@@ -13,9 +13,9 @@
 #include "cli/commands/config_flags.h"
 #include "cli/databases/database_flags.h"
 #include "common/base/strings.h"
+#include "common/process/log.h"
 #include "coordinator/server/config/config_keys.h"
 #include "coordinator/server/fd_limits.h"
-#include "coordinator/server/logging/log.h"
 #include "coordinator/server/serve.h"
 
 #include "vow/client.h"

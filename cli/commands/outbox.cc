@@ -12,7 +12,7 @@
 #include "cli/format/time.h"
 #include "common/base/strings.h"
 #include "common/types/outbox_error.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
+#include "database-tools/participant_database.h"
 
 namespace vow::cli {
 namespace {

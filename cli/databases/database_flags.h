@@ -8,7 +8,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cli/client/context.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
+#include "database-tools/participant_database.h"
 
 namespace vow::cli {
 

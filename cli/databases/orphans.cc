@@ -8,7 +8,7 @@
 #include "common/types/verdict.h"
 #include "common/types/wire_states.h"
 #include "common/types/xid.h"
-#include "participant-sdk/cpp/inspection/seata_branches.h"
+#include "database-tools/seata_branches.h"
 
 namespace vow::cli {
 namespace {

@@ -11,8 +11,8 @@
 #include "common/types/wire_states.h"
 #include "common/types/xid.h"
 #include "coordinator/state/txn/forced_outcomes.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
-#include "participant-sdk/cpp/inspection/seata_branches.h"
+#include "database-tools/participant_database.h"
+#include "database-tools/seata_branches.h"
 
 namespace vow::cli {
 namespace {

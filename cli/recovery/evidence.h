@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "participant-sdk/cpp/inspection/branch_mode.h"
+#include "database-tools/branch_mode.h"
 
 #include "vow/branch.h"
 #include "vow/record.h"

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "participant-sdk/cpp/inspection/participant_database.h"
+#include "database-tools/participant_database.h"
 
 namespace vow::cli {
 namespace {

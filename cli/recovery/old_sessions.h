@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "participant-sdk/cpp/inspection/participant_database.h"
+#include "database-tools/participant_database.h"
 
 namespace vow::cli {
 

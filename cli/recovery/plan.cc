@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "common/types/xid.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
-#include "participant-sdk/cpp/inspection/seata_branches.h"
+#include "database-tools/participant_database.h"
+#include "database-tools/seata_branches.h"
 
 namespace vow::cli {
 namespace {

@@ -9,7 +9,7 @@
 #include "cli/format/time.h"
 #include "common/base/strings.h"
 #include "common/types/xid.h"
-#include "participant-sdk/cpp/inspection/seata_branches.h"
+#include "database-tools/seata_branches.h"
 
 namespace vow::cli {
 namespace {

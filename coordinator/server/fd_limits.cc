@@ -5,7 +5,7 @@
 
 #include <sys/resource.h>
 
-#include "coordinator/api/http/client.h"
+#include "common/http/client.h"
 
 namespace vow::server {
 

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/api/http/client.h"
-#include "coordinator/server/named_service.h"
+#include "common/http/client.h"
+#include "common/process/named_service.h"
 #include "coordinator/service/coordinator.h"
 #include "coordinator/service/types/http_step_client.h"
 

@@ -22,7 +22,7 @@
 #include <string>
 
 #include "common/base/result.h"
-#include "coordinator/server/logging/log.h"
+#include "common/process/log.h"
 #include "coordinator/server/serve_config.h"
 #include "coordinator/service/coordinator.h"
 

@@ -10,10 +10,10 @@
 #include <optional>
 #include <string>
 
+#include "common/process/log.h"
 #include "coordinator/cluster/peers/links.h"
 #include "coordinator/cluster/peers/service.h"
 #include "coordinator/server/identity.h"
-#include "coordinator/server/logging/log.h"
 #include "coordinator/service/coordinator_loop.h"
 
 namespace vow::server {

@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "common/process/log.h"
 #include "coordinator/server/fd_limits.h"
-#include "coordinator/server/logging/log.h"
 #include "coordinator/server/node_options.h"
 #include "coordinator/server/node_process.h"
 #include "coordinator/server/process_memory.h"

@@ -19,10 +19,10 @@ vow_library(sdk
     databases/sqlite/tables.cc databases/sqlite/write_set.cc databases/sqlite/write_transaction.cc databases/sqlite/xa/foreign_keys.cc
     databases/sqlite/xa/guard_triggers.cc databases/sqlite/xa/phase_two.cc databases/sqlite/xa/row_images.cc databases/sqlite/xa/xa_branch.cc
     messages/validation.cc client/messages.cc databases/sql/messages.cc
-    databases/mysql/outbox.cc databases/postgres/outbox.cc databases/sql/outbox.cc databases/sqlite/adapter/outbox.cc
-    message_relay/completions.cc message_relay/postponements.cc message_relay/relay.cc message_relay/sink_worker.cc
+    ../../relay/outbox/mysql.cc ../../relay/outbox/postgres.cc ../../relay/outbox/outbox.cc ../../relay/outbox/sqlite.cc
+    ../../relay/completions.cc ../../relay/postponements.cc ../../relay/relay.cc ../../relay/sink_worker.cc
     client/snapshots.cc databases/mysql/snapshot_reader.cc databases/postgres/snapshot_reader.cc databases/sql/snapshot_reader.cc databases/sql/seata.cc
-    databases/sqlite/adapter/snapshot_reader.cc databases/sql/agent_rows.cc
+    databases/sqlite/adapter/snapshot_reader.cc ../../agent/serving/agent_tables.cc
   PRECOMPILED sdk
   DEPENDS json_text rpc_client types)
 find_path(VOW_SQLITE_HEADER sqlite3.h REQUIRED)
@@ -31,7 +31,3 @@ target_include_directories(vow_sdk PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/include PR
 
 # The libraries that users link, and the modules that are compiled against their drivers.
 add_subdirectory(package)
-
-if(VOW_BUILD_COORDINATOR)
-  add_subdirectory(inspection)
-endif()

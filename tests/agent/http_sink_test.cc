@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "agent/sinks.h"
+#include "agent/sinks/sinks.h"
 #include "tests/support/rest_service.h"
 
 namespace vow::agent {

@@ -9,7 +9,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/api/http/client.h"
+#include "common/http/client.h"
 #include "coordinator/server/config/config.h"
 #include "coordinator/server/node_process.h"
 #include "tests/support/eventually.h"

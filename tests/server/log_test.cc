@@ -1,4 +1,4 @@
-#include "coordinator/server/logging/log.h"
+#include "common/process/log.h"
 
 #include <algorithm>
 #include <cstdio>
@@ -9,8 +9,8 @@
 
 #include "common/base/check.h"
 #include "common/net/throttled_log.h"
+#include "common/process/log_lines.h"
 #include "common/types/xid.h"
-#include "coordinator/server/logging/log_lines.h"
 
 namespace vow::server {
 namespace {

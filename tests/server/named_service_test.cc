@@ -1,5 +1,5 @@
 // Tests of requests to named services, against real HTTP and HTTPS servers.
-#include "coordinator/server/named_service.h"
+#include "common/process/named_service.h"
 
 #include <cstdlib>
 #include <future>

@@ -9,7 +9,7 @@
 
 #include "common/base/check.h"
 #include "common/types/xid.h"
-#include "participant-sdk/cpp/inspection/seata_branches.h"
+#include "database-tools/seata_branches.h"
 
 namespace vow::cli {
 namespace {

@@ -26,7 +26,7 @@
 
 #include "cli/databases/outcome_query.h"
 #include "common/types/named_enum.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
+#include "database-tools/participant_database.h"
 
 namespace vow::cli {
 

@@ -18,7 +18,7 @@
 #include "coordinator/server/supported_version.h"
 #include "coordinator/state/registered/records.h"
 #include "coordinator/state/saga/saga_table.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
+#include "database-tools/participant_database.h"
 
 namespace vow::cli {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cli/client/context.h"
-#include "coordinator/api/http/client.h"
+#include "common/http/client.h"
 
 namespace vow::cli {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "participant-sdk/cpp/inspection/database_url.h"
+#include "database-tools/database_url.h"
 
 #include "vow/doctor.h"
 

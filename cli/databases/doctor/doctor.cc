@@ -13,7 +13,7 @@
 #include "cli/databases/doctor/doctor_orphans.h"
 #include "cli/format/table.h"
 #include "common/base/strings.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
+#include "database-tools/participant_database.h"
 
 namespace vow::cli {
 namespace {

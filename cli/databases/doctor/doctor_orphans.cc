@@ -12,7 +12,7 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
-#include "participant-sdk/cpp/inspection/seata_branches.h"
+#include "database-tools/seata_branches.h"
 
 namespace vow::cli {
 namespace {

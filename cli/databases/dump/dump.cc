@@ -28,7 +28,7 @@
 #include "common/types/xid.h"
 #include "coordinator/server/serve.h"
 #include "coordinator/service/types/routes.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
+#include "database-tools/participant_database.h"
 
 #include "vow/client.h"
 #include "vow/snapshot.h"

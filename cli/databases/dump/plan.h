@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "coordinator/server/config/config.h"
-#include "participant-sdk/cpp/inspection/database_url.h"
+#include "database-tools/database_url.h"
 
 #include "vow/snapshot.h"
 

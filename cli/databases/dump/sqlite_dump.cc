@@ -7,7 +7,7 @@
 
 #include "cli/databases/dump/directory.h"
 #include "cli/databases/dump/plan.h"
-#include "participant-sdk/cpp/inspection/participant_database.h"
+#include "database-tools/participant_database.h"
 
 #include "vow/sqlite.h"
 

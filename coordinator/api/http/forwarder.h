@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/api/http/client.h"
+#include "common/http/client.h"
 #include "coordinator/api/http/exchange.h"
 
 namespace vow::http {

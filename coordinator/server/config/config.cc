@@ -9,9 +9,9 @@
 #include "common/errors/did_you_mean.h"
 #include "common/net/network.h"
 #include "common/net/socket.h"
+#include "common/process/service_settings.h"
 #include "coordinator/server/config/config_keys.h"
 #include "coordinator/server/config/memory_limit.h"
-#include "coordinator/server/config/service_settings.h"
 #include "coordinator/server/console_links.h"
 #include "coordinator/state/machine/members.h"
 

@@ -7,7 +7,7 @@
 
 #include "common/base/result.h"
 #include "common/errors/diagnostic.h"
-#include "coordinator/server/config/config_file.h"
+#include "common/process/config_file.h"
 #include "coordinator/server/serve_config.h"
 
 namespace vow::config {

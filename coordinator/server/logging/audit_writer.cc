@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <pthread.h>
 
-#include "coordinator/server/logging/log_lines.h"
+#include "common/process/log_lines.h"
 
 namespace vow::server {
 namespace {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "common/base/result.h"
+#include "common/process/log.h"
 #include "coordinator/api/calls/audit_log.h"
-#include "coordinator/server/logging/log.h"
 
 namespace vow::server {
 

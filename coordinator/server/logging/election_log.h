@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "common/process/log.h"
 #include "coordinator/raft/raft.h"
-#include "coordinator/server/logging/log.h"
 #include "coordinator/state/machine/members.h"
 
 namespace vow::server {

@@ -1,5 +1,5 @@
 // Parsing and redaction of database URLs.
-#include "participant-sdk/cpp/inspection/database_url.h"
+#include "database-tools/database_url.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

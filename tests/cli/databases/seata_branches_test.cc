@@ -1,5 +1,5 @@
 // `vow doctor --orphans`, `vow audit` and `vow recover` with the branches that Seata's clients leave in real servers.
-#include "participant-sdk/cpp/inspection/seata_branches.h"
+#include "database-tools/seata_branches.h"
 
 #include <cstdlib>
 

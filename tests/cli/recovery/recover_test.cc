@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "participant-sdk/cpp/inspection/participant_database.h"
+#include "database-tools/participant_database.h"
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
 #include "tests/cli/sqlite_fixture.h"

@@ -7,8 +7,8 @@
 #include <gtest/gtest.h>
 #include <openssl/ssl.h>
 
+#include "common/http/client.h"
 #include "common/net/dialer.h"
-#include "coordinator/api/http/client.h"
 #include "tests/common/rpc/raw_socket.h"
 #include "tests/common/rpc/served.h"
 #include "tests/support/certificates.h"

@@ -1,5 +1,5 @@
 // Parsing of the configuration file.
-#include "coordinator/server/config/config_file.h"
+#include "common/process/config_file.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

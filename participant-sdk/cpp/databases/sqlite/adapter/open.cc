@@ -3,10 +3,10 @@
 
 #include "participant-sdk/cpp/databases/sqlite/adapter/barrier_store.h"
 #include "participant-sdk/cpp/databases/sqlite/adapter/check.h"
-#include "participant-sdk/cpp/databases/sqlite/adapter/outbox.h"
 #include "participant-sdk/cpp/databases/sqlite/errors.h"
 #include "participant-sdk/cpp/databases/sqlite/xa/phase_two.h"
 #include "participant-sdk/cpp/databases/sqlite/xa/xa_branch.h"
+#include "relay/outbox/adapters.h"
 
 #include "vow/database.h"
 
