@@ -5,6 +5,6 @@ vow_library(agent
   SOURCES agent.cc monitor.cc agent_config.cc
     serving/served_database.cc
     sinks/http_sink.cc sinks/kafka_producer.cc sinks/kafka_sink.cc sinks/request_sink.cc sinks/saga_sink.cc
-  PRECOMPILED services
-  DEPENDS config server inspection
+  PRECOMPILED sdk
+  DEPENDS http_common inspection process
   LINKS PkgConfig::rdkafka Poco::Net Poco::Foundation)

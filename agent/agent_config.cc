@@ -7,14 +7,13 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/base/strings.h"
 #include "common/base/units.h"
 #include "common/errors/did_you_mean.h"
 #include "common/process/named_service.h"
-#include "coordinator/server/config/config_keys.h"
-#include "coordinator/state/saga/parser/definition_parser.h"
+#include "common/process/setting_values.h"
+#include "common/types/saga_limits.h"
 
 #include "vow/relay.h"
 
@@ -48,6 +47,8 @@ bool covers_topics(std::string_view pattern, std::string_view other) {
 // Collects the configuration and its errors. No error quotes a value that might be a misplaced secret.
 class AgentConfigReader {
  public:
+  explicit AgentConfigReader(SagaParser parse_saga) : parse_saga_(parse_saga) {}
+
   void read(const std::vector<config::RawSetting>& settings) {
     SettingsTable general;
     std::vector<SettingsTable> databases, clusters, routes;
@@ -120,12 +121,10 @@ class AgentConfigReader {
         const auto address = parse_endpoint(setting.value);
         if (!address) add_invalid(table, key, "expected HOST:PORT");
         resolved.listen = address.value_or(Endpoint());
-      } else if (key == "log.level" || key == "log.format") {
-        const config::Key& definition = *config::find_key(key);
-        std::string* const target = key == "log.level" ? &resolved.log_level : &resolved.log_format;
-        if (!config::assign(definition, setting.value, target)) {
-          add_invalid(table, key, "expected " + config::allowed_values(definition));
-        }
+      } else if (key == "log.level") {
+        read_choice(table, key, config::log_levels, resolved.log_level);
+      } else if (key == "log.format") {
+        read_choice(table, key, config::log_formats, resolved.log_format);
       } else if (key.starts_with("routes.")) {
         add_unknown(setting, "[[routes]], with two brackets");
       } else {
@@ -133,6 +132,13 @@ class AgentConfigReader {
                                            "services.NAME.url", "kafka.NAME.brokers", "[[routes]]"}));
       }
     }
+  }
+
+  void read_choice(const SettingsTable& table, const std::string& field,
+                   std::span<const std::string_view> choices, std::string& target) {
+    const config::ValueType type{.kind = config::Kind::choice, .choices = choices};
+    if (config::assign(type, table.value(field), &target)) return;
+    add_invalid(table, field, "expected " + config::allowed_values(type));
   }
 
   void read_database(const SettingsTable& table, bool has_routes) {
@@ -308,11 +314,12 @@ class AgentConfigReader {
     if (!file) return add_invalid(table, "saga_file", "the file cannot be read");
 
     entry.saga = text.str();
-    const auto definition = sagas::parse_definition(entry.saga, std::nullopt, sagas::MissingInput::allow);
-    if (!definition)
-      return add_invalid(table, "saga_file", fmt::format("{}", fmt::join(definition.error(), "; ")));
-    entry.saga_name = definition->name;
+    const auto saga_name = parse_saga_(entry.saga);
+    if (!saga_name) return add_invalid(table, "saga_file", saga_name.error());
+    entry.saga_name = *saga_name;
   }
+
+  const SagaParser parse_saga_;
 };
 
 }  // namespace
@@ -324,8 +331,8 @@ std::string check_resource_name(const std::string& name) {
 }
 
 Result<AgentConfig, std::vector<Diagnostic>> resolve_agent_config(
-    const std::vector<config::RawSetting>& settings) {
-  AgentConfigReader reader;
+    const std::vector<config::RawSetting>& settings, SagaParser parse_saga) {
+  AgentConfigReader reader(parse_saga);
   reader.read(settings);
   if (!reader.errors.empty()) return Failure{std::move(reader.errors)};
   return std::move(reader.resolved);

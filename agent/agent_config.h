@@ -49,9 +49,13 @@ struct AgentConfig {
 // Returns why an agent cannot serve a resource of this name, or an empty string.
 [[nodiscard]] std::string check_resource_name(const std::string& name);
 
+// Returns the name of the saga that a definition describes, or the errors in the definition. The coordinator
+// owns that format, so the caller supplies its parser.
+using SagaParser = Result<std::string, std::string> (*)(const std::string& definition);
+
 // Returns the configuration, or all of its errors. Reads the files of saga definitions. A later setting
 // overrides an earlier one.
 [[nodiscard]] Result<AgentConfig, std::vector<Diagnostic>> resolve_agent_config(
-    const std::vector<config::RawSetting>& settings);
+    const std::vector<config::RawSetting>& settings, SagaParser parse_saga);
 
 }  // namespace vow::agent

@@ -12,7 +12,7 @@
 #include <Poco/ThreadPool.h>
 #include <fmt/format.h>
 
-#include "coordinator/api/http/metrics.h"
+#include "common/http/metrics_text.h"
 
 #include "vow/error.h"
 
@@ -22,8 +22,8 @@ namespace {
 constexpr int max_monitor_threads = 8;
 
 std::string agent_metrics(const AgentStatus& statuses) {
-  using Kind = services::Metric::Kind;
-  std::vector<services::Metric> metrics;
+  using Kind = Metric::Kind;
+  std::vector<Metric> metrics;
   for (const auto& entry : statuses.served) {
     const auto add = [&](Kind kind, const char* metric, const char* help, auto value) {
       metrics.push_back({metric, help, kind, {{"resource", entry.first}}, static_cast<double>(value)});

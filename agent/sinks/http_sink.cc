@@ -15,7 +15,6 @@
 #include "common/base/strings.h"
 #include "common/http/client.h"
 #include "common/process/log.h"
-#include "coordinator/state/saga/http_call.h"
 
 namespace vow::agent {
 namespace {

@@ -10,7 +10,7 @@
 #include "agent/sinks/request_sink.h"
 #include "agent/sinks/sinks.h"
 #include "common/json/text.h"
-#include "coordinator/state/saga/definition.h"
+#include "common/types/saga_limits.h"
 
 #include "vow/client.h"
 

@@ -8,15 +8,17 @@
 #include <thread>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cli/commands/commands.h"
 #include "cli/commands/config_flags.h"
 #include "cli/databases/database_flags.h"
 #include "common/base/strings.h"
 #include "common/process/log.h"
-#include "coordinator/server/config/config_keys.h"
+#include "common/process/setting_values.h"
 #include "coordinator/server/fd_limits.h"
 #include "coordinator/server/serve.h"
+#include "coordinator/state/saga/parser/definition_parser.h"
 
 #include "vow/client.h"
 
@@ -33,7 +35,7 @@ agent::AgentConfig load_agent_config(const Context& context, const std::string& 
     if (!value.empty()) parsed.settings.push_back({key, value, variable});
   }
 
-  auto resolved = agent::resolve_agent_config(parsed.settings);
+  auto resolved = agent::resolve_agent_config(parsed.settings, parse_saga_name);
   if (!resolved) fail_with_all(context, resolved.error());
 
   for (auto& [resource_name, url] : resolved->databases) {
@@ -118,6 +120,12 @@ Exit run_agent(const Context& context, const std::string& config_path) {
 }
 
 }  // namespace
+
+Result<std::string, std::string> parse_saga_name(const std::string& definition) {
+  const auto parsed = sagas::parse_definition(definition, std::nullopt, sagas::MissingInput::allow);
+  if (!parsed) return Failure{fmt::format("{}", fmt::join(parsed.error(), "; "))};
+  return parsed->name;
+}
 
 void add_agent(CLI::App& app, Context& context) {
   const auto path = std::make_shared<std::string>();

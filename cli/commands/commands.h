@@ -49,4 +49,7 @@ Exit print_version(const Context& context);
 // Must be called last, because it generates completions for the subcommands registered so far.
 void add_completion(CLI::App& app, Context& context);
 
+// Implements agent::SagaParser.
+[[nodiscard]] Result<std::string, std::string> parse_saga_name(const std::string& definition);
+
 }  // namespace vow::cli

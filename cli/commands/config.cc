@@ -7,6 +7,7 @@
 #include "cli/commands/config_flags.h"
 #include "cli/format/table.h"
 #include "common/base/strings.h"
+#include "coordinator/server/config/config_keys.h"
 
 namespace vow::cli {
 namespace {

@@ -11,6 +11,23 @@
 namespace vow {
 namespace {
 
+std::string percent_decode(std::string_view encoded) {
+  std::string decoded;
+  for (std::size_t i = 0; i < encoded.size(); ++i) {
+    const char* const digits = encoded.data() + i + 1;
+    unsigned byte = 0;
+    const bool is_escape = encoded[i] == '%' && i + 2 < encoded.size() &&
+                           std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2;
+    if (is_escape) {
+      decoded += static_cast<char>(byte);
+      i += 2;
+    } else {
+      decoded += encoded[i];
+    }
+  }
+  return decoded;
+}
+
 constexpr std::string_view replacement = "\xef\xbf\xbd";
 
 // Returns the length of a multibyte UTF-8 sequence from its first byte, or 0 if no sequence starts with it.
@@ -149,6 +166,17 @@ std::string unknown_name_error(std::string_view kind, std::string_view word,
   }
   if (known.empty()) return fmt::format("{}; none is expected here", prefix);
   return fmt::format("{}; expected one of: {}", prefix, fmt::join(known, ", "));
+}
+
+// A proxy and the server behind it may each decode the path, take a backslash for a slash, or drop
+// ";parameters".
+bool climbs(std::string_view url) {
+  std::string path = percent_decode(percent_decode(url.substr(0, url.find('?'))));
+  std::ranges::replace(path, '\\', '/');
+  return std::ranges::any_of(split_at(path, '/'), [](std::string_view segment) {
+    const std::string_view base = trim_blanks(segment.substr(0, segment.find(';')));
+    return base == "." || base == "..";
+  });
 }
 
 }  // namespace vow

@@ -18,6 +18,8 @@ namespace vow {
 
 // Encodes every byte except for the unreserved characters of RFC 3986.
 [[nodiscard]] std::string percent_encode(std::string_view text);
+// Returns whether the path of a URL has a segment "." or "..", even for servers that first decode it twice.
+[[nodiscard]] bool climbs(std::string_view url);
 
 // Returns true if `text` has no control characters.
 [[nodiscard]] bool is_printable(std::string_view text);

@@ -280,7 +280,7 @@ std::pair<std::string, std::string> parse_host_and_port(const std::string& url) 
 
 class Client::Worker {
  public:
-  Worker(Options options, services::Loop* loop) : options_(std::move(options)), loop_(loop) {
+  Worker(Options options, Executor executor) : options_(std::move(options)), executor_(std::move(executor)) {
     static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
     VOW_CHECK(ready == CURLE_OK, "cannot initialize libcurl: {}", curl_easy_strerror(ready));
 
@@ -331,7 +331,7 @@ class Client::Worker {
 
   [[nodiscard]] int poll_timeout_ms() const {
     if (!resolving_.empty()) return lookup_poll_ms;
-    // Completions remain only if the loop's queue was full.
+    // Completions remain only if the executor had no capacity.
     return completed_.empty() ? idle_poll_ms : repost_delay_ms;
   }
 
@@ -440,23 +440,23 @@ class Client::Worker {
 
     const auto batch = std::make_shared<std::vector<Completed>>(std::move(completed_));
     completed_.clear();
-    if (loop_ == nullptr) {
+    if (!executor_) {
       for (auto& [done, result] : *batch) done(std::move(result));
       return;
     }
 
-    // A response may be large, so the loop can yield after each.
-    const auto step = [batch, next = std::size_t{0}](services::Coordinator&) mutable {
+    // A response may be large, so the executor can yield after each.
+    const auto run_next = [batch, next = std::size_t{0}]() mutable {
       auto& [done, result] = (*batch)[next];
       done(std::move(result));
       ++next;
-      return node::TaskProgress{.is_finished = next == batch->size()};
+      return next < batch->size();
     };
-    if (!loop_->post_steps({"HTTP responses"}, step)) completed_ = std::move(*batch);
+    if (!executor_(run_next)) completed_ = std::move(*batch);
   }
 
   const Options options_;
-  services::Loop* const loop_;  // may be null
+  const Executor executor_;  // may be null
   Handles multi_;
   std::mutex mutex_;  // guards the next two
   std::vector<std::unique_ptr<Transfer>> queued_;
@@ -472,9 +472,8 @@ class Client::Worker {
   std::thread thread_;
 };
 
-Client::Client(Options options, services::Loop& loop)
-    : worker_(std::make_unique<Worker>(std::move(options), &loop)) {}
-Client::Client(Options options) : worker_(std::make_unique<Worker>(std::move(options), nullptr)) {}
+Client::Client(Options options, Executor executor)
+    : worker_(std::make_unique<Worker>(std::move(options), std::move(executor))) {}
 Client::~Client() = default;
 
 void Client::send(OutgoingRequest request, Done done) {

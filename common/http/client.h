@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/result.h"
 #include "common/http/host_resolver.h"
 #include "common/tls/context.h"
-#include "coordinator/service/coordinator.h"
 
 namespace vow::http {
 
@@ -70,10 +70,12 @@ class Client {
   };
   using Done = std::function<void(Result<ClientResponse, TransportError>)>;
 
-  // Runs the callbacks on `loop`.
-  Client(Options options, services::Loop& loop);
-  // Runs the callbacks on the client's thread, which they must not block.
-  explicit Client(Options options);
+  // Schedules `run_next` on another thread, which calls it until it returns false. Each call runs one callback.
+  // Returns false if that thread has no capacity; the client then tries again.
+  using Executor = std::function<bool(std::function<bool()> run_next)>;
+
+  // Without an executor, the callbacks run on the client's thread, which they must not block.
+  explicit Client(Options options, Executor executor = nullptr);
   // Abandons requests in flight without calling their callbacks.
   ~Client();
   // Thread-safe. `done` is called later.

@@ -9,10 +9,6 @@
 #include <fmt/ranges.h>
 #include <toml++/toml.h>
 
-#include "common/base/strings.h"
-#include "common/process/service_settings.h"
-#include "coordinator/server/config/config_keys.h"
-
 namespace vow::config {
 namespace {
 
@@ -46,13 +42,6 @@ std::optional<std::string> flag_value(const toml::node& node) {
     elements.push_back(element.as_string()->get());
   }
   return fmt::format("{}", fmt::join(elements, ","));
-}
-
-std::string toml_string(const std::string& text) {
-  const toml::value<std::string> value(text);
-  std::ostringstream out;
-  out << toml::toml_formatter(value, toml::format_flags::allow_unicode_strings);
-  return out.str();
 }
 
 }  // namespace
@@ -92,20 +81,11 @@ ParsedSettings parse_config_file(std::string_view text, std::string_view path) {
   return parsed;
 }
 
-std::string to_toml(const std::string& key, const std::string& value) {
-  if (const std::string_view resource = policy_key_resource(key); !resource.empty())
-    return fmt::format("delivery.policy.{} = {}", toml_string(std::string(resource)), toml_string(value));
-  if (is_service_key(key)) return fmt::format("{} = {}", key, toml_string(value));
-
-  const Kind kind = find_key(key)->kind;
-  if (kind == Kind::boolean) return fmt::format("{} = {}", key, value);
-  if (kind == Kind::count) return fmt::format("{} = {}", key, parse_number(value).value());
-  if (kind != Kind::addresses) return fmt::format("{} = {}", key, toml_string(value));
-
-  const std::vector<Endpoint> addresses = parse_endpoints(value).value();
-  std::vector<std::string> elements;
-  for (const Endpoint& address : addresses) elements.push_back(toml_string(to_string(address)));
-  return fmt::format("{} = [{}]", key, fmt::join(elements, ", "));
+std::string toml_string(const std::string& text) {
+  const toml::value<std::string> value(text);
+  std::ostringstream out;
+  out << toml::toml_formatter(value, toml::format_flags::allow_unicode_strings);
+  return out.str();
 }
 
 }  // namespace vow::config

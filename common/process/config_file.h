@@ -1,4 +1,4 @@
-// Reads the TOML configuration file as a flat list of settings, and formats settings as TOML.
+// Reads the TOML configuration file as a flat list of settings.
 #pragma once
 
 #include <string>
@@ -26,7 +26,7 @@ struct ParsedSettings {
 // Joins nested keys with dots and the elements of an array with commas. The tables of an array are numbered
 // from 1, as in `routes[1].topics`. Settings are in the order of their lines.
 [[nodiscard]] ParsedSettings parse_config_file(std::string_view text, std::string_view path);
-// Formats a valid setting as `key = value`.
-[[nodiscard]] std::string to_toml(const std::string& key, const std::string& value);
+// Returns the text as a quoted TOML string.
+[[nodiscard]] std::string toml_string(const std::string& text);
 
 }  // namespace vow::config

@@ -9,7 +9,6 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
-#include "coordinator/state/saga/http_call.h"
 
 namespace vow::server {
 namespace {
@@ -187,7 +186,7 @@ std::shared_ptr<const NamedService::Credentials> NamedService::credentials() con
 std::optional<std::string> NamedService::url_for(std::string_view target) const {
   const std::string_view path = target.substr(0, target.find('?'));
   if (!path.empty() && !path.starts_with('/')) return std::nullopt;
-  if (!is_printable(target) || target.find_first_of(" #") != std::string_view::npos || sagas::climbs(path))
+  if (!is_printable(target) || target.find_first_of(" #") != std::string_view::npos || climbs(path))
     return std::nullopt;
 
   const bool has_two_slashes = !path.empty() && config_.url.ends_with('/');

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "common/process/service_config.h"
 #include "common/tls/context.h"
-#include "coordinator/server/serve_config.h"
 
 namespace vow::server {
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
-#include "coordinator/server/config/config_keys.h"
+#include "common/process/setting_values.h"
 
 namespace vow::config {
 namespace {
@@ -88,9 +88,9 @@ Expectation assign_service_field(server::ServiceConfig& service, std::string_vie
     return "an http or https URL without credentials, query or fragment";
   }
 
-  const Key& key = *find_key("sagas.max_concurrent_requests");
-  if (assign(key, value, &service.max_concurrent_requests)) return {};
-  return allowed_values(key);
+  const ValueType concurrency{.kind = Kind::count, .min_value = 1, .max_value = max_request_concurrency};
+  if (assign(concurrency, value, &service.max_concurrent_requests)) return {};
+  return allowed_values(concurrency);
 }
 
 }  // namespace

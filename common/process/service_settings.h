@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "common/process/config_file.h"
-#include "coordinator/server/serve_config.h"
+#include "common/process/service_config.h"
 
 namespace vow::config {
 

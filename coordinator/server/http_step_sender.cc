@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
+#include "coordinator/api/http/loop_executor.h"
 #include "coordinator/state/saga/quota.h"
 
 namespace vow::server {
@@ -42,7 +43,7 @@ HttpStepSender::HttpStepSender(Options options, services::Loop& loop)
                .max_connections = options_.max_connections,
                .lookup = options_.lookup,
                .max_buffered_bytes = 2 * max_response_bytes + options_.max_connections * (32u << 10)},
-              loop) {}
+              http::on_loop(loop)) {}
 
 const NamedService* HttpStepSender::find_service(std::string_view step_call) const {
   if (!url_of_call(step_call).starts_with(sagas::service_scheme)) return nullptr;

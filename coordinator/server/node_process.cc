@@ -74,7 +74,7 @@ struct NodeProcess::Impl {
   [[nodiscard]] MaybeError start_discovery();
   [[nodiscard]] MaybeError start_http_server();
   // Returns the metrics that do not need the loop. Thread-safe.
-  [[nodiscard]] std::vector<services::Metric> process_metrics() const;
+  [[nodiscard]] std::vector<Metric> process_metrics() const;
   void create_forwarder();
   // Describes a node whose loop has not started. Thread-safe.
   [[nodiscard]] std::optional<std::string> startup_state() const;
@@ -442,10 +442,8 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_http_server() {
   return std::nullopt;
 }
 
-std::vector<services::Metric> NodeProcess::Impl::process_metrics() const {
-  using services::counter;
-  using services::gauge;
-  std::vector<services::Metric> metrics{gauge(
+std::vector<Metric> NodeProcess::Impl::process_metrics() const {
+  std::vector<Metric> metrics{gauge(
       "process_max_fds", "Maximum number of open file descriptors, including connections", max_open_files())};
 
   std::map<std::string, net::ServerStats> ports{{"client", client_server->stats()},
@@ -460,7 +458,7 @@ std::vector<services::Metric> NodeProcess::Impl::process_metrics() const {
                 stats.rejected, {{"port", port}}));
   }
 
-  for (services::Metric& metric : audit->audit_log()->metrics()) metrics.push_back(std::move(metric));
+  for (Metric& metric : audit->audit_log()->metrics()) metrics.push_back(std::move(metric));
   metrics.push_back(iteration_timer.metric());
   metrics.push_back(
       gauge("process_resident_memory_bytes", "Resident memory of the process", resident_bytes()));

@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "cli/commands/commands.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temporary_directory.h"
@@ -34,7 +35,7 @@ topics = "order-*"
 )";
 
   static Result<AgentConfig, std::vector<Diagnostic>> resolve(const std::string& text) {
-    return resolve_agent_config(config::parse_config_file(text, "agent.toml").settings);
+    return resolve_agent_config(config::parse_config_file(text, "agent.toml").settings, parse_saga_name);
   }
   static std::string errors_of(const std::string& text) {
     const auto resolved = resolve(text);

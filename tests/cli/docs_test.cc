@@ -25,8 +25,8 @@ std::string configuration_reference() {
                           key_section);
     }
     const std::string default_value = key.default_value.empty() ? "" : fmt::format("`{}`", key.default_value);
-    page += fmt::format("| `{}` | {} | {} | {} |\n", key.name, default_value, config::allowed_values(key),
-                        key.help);
+    page += fmt::format("| `{}` | {} | {} | {} |\n", key.name, default_value,
+                        config::allowed_values(key.type()), key.help);
   }
   return page;
 }

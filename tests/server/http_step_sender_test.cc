@@ -12,6 +12,7 @@
 #include <gtest/gtest.h>
 #include <sys/socket.h>
 
+#include "coordinator/api/http/loop_executor.h"
 #include "tests/support/http_service.h"
 #include "tests/support/scripted_coordinator.h"
 
@@ -164,7 +165,8 @@ TEST_F(HttpStepSenderTest, LargeResponsesShareOneBufferLimit) {
         [promise](const auto& received) { promise->set_value(received ? "ok" : received.error().message); });
     return promise->get_future().get();
   };
-  http::Client roomy({.max_buffered_bytes = 100'000}, loop_), full({.max_buffered_bytes = 0}, loop_);
+  http::Client roomy({.max_buffered_bytes = 100'000}, http::on_loop(loop_));
+  http::Client full({.max_buffered_bytes = 0}, http::on_loop(loop_));
   EXPECT_THAT(echo(roomy, 200'000), HasSubstr("no memory for another large response"));
   for (int i = 0; i < 2; ++i) EXPECT_EQ(echo(roomy, 90'000), "ok") << "a finished response frees its share";
   EXPECT_EQ(echo(full, 60'000), "ok") << "a small response always fits";

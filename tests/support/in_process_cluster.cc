@@ -23,8 +23,8 @@ constexpr auto wait_timeout = 30s;
 
 Endpoint loopback(std::uint16_t port) { return {"127.0.0.1", port}; }
 
-double metric_value(const std::vector<services::Metric>& metrics, const std::string& name) {
-  for (const services::Metric& metric : metrics) {
+double metric_value(const std::vector<Metric>& metrics, const std::string& name) {
+  for (const Metric& metric : metrics) {
     if (metric.name == name) return metric.value;
   }
   return 0;

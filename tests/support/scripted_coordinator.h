@@ -226,7 +226,7 @@ class ScriptedCoordinator : public services::Coordinator,
     done(wire::Status());
   }
   wire::ListSamplesResponse samples(const wire::ListSamplesRequest&) const override { return {}; }
-  std::vector<services::Metric> metrics() const override { return {}; }
+  std::vector<Metric> metrics() const override { return {}; }
   void describe_cluster(wire::ClusterInfo&) const override {}
   std::vector<services::Check> checks() const override { return {}; }
   Result<void, Problem> retry(const txn::Xid&) override { return {}; }

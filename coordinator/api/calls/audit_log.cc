@@ -72,13 +72,13 @@ void AuditLog::flush(bool is_final) {
   }
 }
 
-std::vector<services::Metric> AuditLog::metrics() const {
-  std::vector<services::Metric> result;
+std::vector<Metric> AuditLog::metrics() const {
+  std::vector<Metric> result;
   const std::lock_guard lock(mutex_);
   for (const auto& [code, total] : totals_) {
-    result.push_back(services::counter("vow_access_rejections_total",
-                                       "Requests that access control rejected, by error code.", total,
-                                       {{"code", code}}));
+    result.push_back(counter("vow_access_rejections_total",
+                             "Requests that access control rejected, by error code.", total,
+                             {{"code", code}}));
   }
   return result;
 }

@@ -46,7 +46,7 @@ class AuditLog {
   // Writes the number of suppressed rejections of each principal, if the minute has ended or `is_final` is
   // set.
   void flush(bool is_final = false);
-  [[nodiscard]] std::vector<services::Metric> metrics() const;
+  [[nodiscard]] std::vector<Metric> metrics() const;
 
  private:
   struct Counts {

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
+#include "coordinator/api/http/loop_executor.h"
 #include "coordinator/node/node.h"
 
 namespace vow::http {
@@ -54,7 +55,7 @@ struct Forwarder::Job {
 
 Forwarder::Forwarder(const Options& options, services::Loop& loop,
                      std::shared_ptr<services::CallBudget> budget)
-    : options_(options), budget_(std::move(budget)), client_(options.client, loop) {
+    : options_(options), budget_(std::move(budget)), client_(options.client, on_loop(loop)) {
   loop.on_iteration_end([this] { route_held(); });
 }
 
@@ -207,14 +208,14 @@ void Forwarder::route_held() {
     if (!job->exchange->ended.stop_requested()) route(*coordinator_, job);
 }
 
-std::vector<services::Metric> Forwarder::metrics() const {
+std::vector<Metric> Forwarder::metrics() const {
   const auto total = [](const char* result, std::uint64_t count) {
-    return services::counter("vow_http_forwarded_total", "Requests forwarded to other members, by result.",
-                             count, {{"result", result}});
+    return counter("vow_http_forwarded_total", "Requests forwarded to other members, by result.", count,
+                   {{"result", result}});
   };
   const auto pending = [](const char* state, std::size_t count) {
-    return services::gauge("vow_http_forwarding", "Calls that wait for another member or for a leader.",
-                           count, {{"state", state}});
+    return gauge("vow_http_forwarding", "Calls that wait for another member or for a leader.", count,
+                 {{"state", state}});
   };
 
   return {total("responded", responded_), total("not_sent", not_sent_), total("lost", lost_),

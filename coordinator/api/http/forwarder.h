@@ -19,6 +19,7 @@
 
 #include "common/http/client.h"
 #include "coordinator/api/http/exchange.h"
+#include "coordinator/service/coordinator.h"
 
 namespace vow::http {
 
@@ -43,7 +44,7 @@ class Forwarder {
 
   // The remaining functions run on the loop.
   void route(services::Coordinator& coordinator, const std::shared_ptr<Job>& job);
-  [[nodiscard]] std::vector<services::Metric> metrics() const;
+  [[nodiscard]] std::vector<Metric> metrics() const;
 
  private:
   void send(const std::shared_ptr<Job>& job, const std::string& address);

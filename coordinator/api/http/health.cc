@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/http/metrics_text.h"
 #include "coordinator/api/http/forwarder.h"
 #include "coordinator/api/http/metrics.h"
 #include "coordinator/api/http/route.h"
@@ -13,7 +14,6 @@ namespace {
 
 using services::Check;
 using services::Coordinator;
-using services::Metric;
 
 Response loop_timeout_response() {
   return plain(503, fmt::format("the event loop did not respond within {} ms\n", loop_timeout.count()));
@@ -66,9 +66,8 @@ RouteResult metrics(const RouteContext& context) {
                                                                               bool is_responsive) {
     const std::vector<Metric> process_metrics = options.process_metrics();
     samples.insert(samples.end(), process_metrics.begin(), process_metrics.end());
-    samples.push_back(services::gauge("vow_loop_responsive",
-                                      "1 if the event loop responded to this scrape in time.",
-                                      is_responsive ? 1 : 0));
+    samples.push_back(gauge("vow_loop_responsive", "1 if the event loop responded to this scrape in time.",
+                            is_responsive ? 1 : 0));
 
     Response response = plain(200, metrics_text(samples) + own());
     response.type = "text/plain; version=0.0.4; charset=utf-8";

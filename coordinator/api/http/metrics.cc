@@ -1,6 +1,5 @@
 #include "coordinator/api/http/metrics.h"
 
-#include <map>
 #include <sstream>
 
 #include <prometheus/counter.h>
@@ -8,56 +7,9 @@
 #include <prometheus/registry.h>
 #include <prometheus/text_serializer.h>
 
-#include "common/base/strings.h"
+#include "common/http/metrics_text.h"
 
 namespace vow::http {
-namespace {
-
-using services::Metric;
-
-prometheus::MetricType type_of(Metric::Kind kind) {
-  switch (kind) {
-    case Metric::Kind::counter:
-      return prometheus::MetricType::Counter;
-    case Metric::Kind::gauge:
-      return prometheus::MetricType::Gauge;
-    case Metric::Kind::histogram:
-      return prometheus::MetricType::Histogram;
-  }
-  return prometheus::MetricType::Untyped;
-}
-
-prometheus::ClientMetric client_metric(const Metric& metric) {
-  prometheus::ClientMetric out;
-  for (const auto& [name, value] : metric.labels) out.label.push_back({name, sanitize_utf8(value)});
-
-  // The serializer reads only the member for the family's type.
-  out.counter.value = metric.value;
-  out.gauge.value = metric.value;
-  out.histogram.sample_sum = metric.value;
-  for (const auto& [upper_bound, count] : metric.buckets) {
-    out.histogram.bucket.push_back({count, upper_bound});
-    out.histogram.sample_count = count;
-  }
-  return out;
-}
-
-}  // namespace
-
-std::string metrics_text(const std::vector<Metric>& metrics) {
-  // Group by name, in order of first occurrence.
-  std::vector<prometheus::MetricFamily> families;
-  std::map<std::string, std::size_t> indexes;
-  for (const Metric& metric : metrics) {
-    const auto [it, is_new] = indexes.try_emplace(metric.name, families.size());
-    if (is_new) families.push_back({metric.name, metric.help, type_of(metric.kind), {}});
-    families[it->second].metric.push_back(client_metric(metric));
-  }
-
-  std::ostringstream out;
-  prometheus::TextSerializer().Serialize(out, families);
-  return out.str();
-}
 
 struct ServerMetrics::Families {
   prometheus::Registry registry;
@@ -90,13 +42,12 @@ void ServerMetrics::record_request(std::string_view method, std::string_view rou
 
 std::string ServerMetrics::text(const ConnectionCounts& counts) const {
   const auto dropped = [](const char* reason, std::uint64_t count) {
-    return services::counter("vow_http_connections_dropped_total",
-                             "Connections rejected or closed by the server.", count, {{"reason", reason}});
+    return counter("vow_http_connections_dropped_total", "Connections rejected or closed by the server.",
+                   count, {{"reason", reason}});
   };
   const std::vector<Metric> metrics{
-      services::gauge("vow_http_connections", "Open connections.", counts.open),
-      services::gauge("vow_http_requests_in_progress", "Requests waiting for a response.",
-                      counts.in_progress),
+      gauge("vow_http_connections", "Open connections.", counts.open),
+      gauge("vow_http_requests_in_progress", "Requests waiting for a response.", counts.in_progress),
       dropped("too_many", counts.too_many),
       dropped("slow", counts.slow),
       dropped("evicted", counts.evicted),

@@ -1,4 +1,4 @@
-// Metrics in the Prometheus text format. Labels must have low cardinality: never use a transaction ID.
+// The metrics of the HTTP server. Labels must have low cardinality: never use a transaction ID.
 #pragma once
 
 #include <cstddef>
@@ -6,14 +6,8 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
-
-#include "coordinator/service/types/requests.h"
 
 namespace vow::http {
-
-// Serializes the coordinator's metrics.
-[[nodiscard]] std::string metrics_text(const std::vector<services::Metric>& metrics);
 
 // Connection statistics.
 struct ConnectionCounts {

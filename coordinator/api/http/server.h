@@ -47,9 +47,7 @@ struct Options : net::ListenOptions {
   // bootstrap.
   std::function<std::optional<std::string>()> request_init = [] { return std::nullopt; };
   // Returns process-wide metrics for /metrics. Called on the server thread.
-  std::function<std::vector<services::Metric>()> process_metrics = [] {
-    return std::vector<services::Metric>();
-  };
+  std::function<std::vector<Metric>()> process_metrics = [] { return std::vector<Metric>(); };
 };
 
 class Server {

@@ -46,7 +46,7 @@ Diagnostic unknown_key(const RawSetting& setting) {
 
 Diagnostic invalid_value(const Key& key, const RawSetting& setting) {
   return {fmt::format("invalid {} value '{}'", setting.key, setting.value), setting.origin,
-          fmt::format("expected {}", allowed_values(key)),
+          fmt::format("expected {}", allowed_values(key.type())),
           fmt::format("The default is '{}'.", key.default_value), "VOW-1001"};
 }
 
@@ -236,7 +236,7 @@ void assign_fixed_keys(const SettingsByKey& by_key, EffectiveConfig& effective,
         it != by_key.end() ? it->second
                            : RawSetting{std::string(key.name), std::string(key.default_value), "default"};
 
-    const bool is_valid = assign(key, chosen.value, key.target(effective.config));
+    const bool is_valid = assign(key.type(), chosen.value, key.target(effective.config));
     if (!is_valid) errors.push_back(invalid_value(key, chosen));
     effective.settings.push_back(chosen);
   }
@@ -255,7 +255,7 @@ void assign_named_keys(const SettingsByKey& by_key, EffectiveConfig& effective,
     if (resource.empty()) continue;
     const Key& key = *find_key("delivery.default_policy");
     std::string& policy = effective.config.delivery.resource_policies[std::string(resource)];
-    const bool is_valid = assign(key, chosen.value, &policy);
+    const bool is_valid = assign(key.type(), chosen.value, &policy);
     if (!is_valid) errors.push_back(invalid_value(key, chosen));
     effective.settings.push_back(chosen);
   }

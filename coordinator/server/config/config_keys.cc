@@ -1,12 +1,13 @@
 #include "coordinator/server/config/config_keys.h"
 
 #include <algorithm>
-#include <cctype>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "common/base/units.h"
+#include "common/base/strings.h"
+#include "common/process/config_file.h"
+#include "common/process/service_settings.h"
 
 namespace vow::config {
 namespace {
@@ -24,8 +25,6 @@ constexpr std::uint64_t million = 1'000'000;
 constexpr std::string_view policies[] = {"round_robin",       "weighted",        "random",
                                          "least_outstanding", "consistent_hash", "least_latency"};
 constexpr std::string_view bootstrap_modes[] = {"auto", "manual"};
-constexpr std::string_view levels[] = {"debug", "info", "warning", "error"};
-constexpr std::string_view log_formats[] = {"text", "json"};
 
 // The optional trailing fields are the bounds and the choices.
 const Key keys[] = {
@@ -172,7 +171,7 @@ const Key keys[] = {
      [](C& c) -> Target { return &c.raft.trailing_entries; }, 0, 100 * million},
 
     {"log.level", Kind::choice, "info", "Minimum severity of log messages",
-     [](C& c) -> Target { return &c.log.level; }, 0, 0, levels},
+     [](C& c) -> Target { return &c.log.level; }, 0, 0, log_levels},
     {"log.format", Kind::choice, "text", "Format of log messages; json writes one object per line",
      [](C& c) -> Target { return &c.log.format; }, 0, 0, log_formats},
     {"log.dir", Kind::string, "", "Directory for log files; defaults to standard error",
@@ -220,7 +219,7 @@ const Key keys[] = {
      [](C& c) -> Target { return &c.sagas.http_timeout_ms; }, 10, hour},
     {"sagas.max_concurrent_requests", Kind::count, "1000",
      "Maximum number of concurrent HTTP step requests per host or named service",
-     [](C& c) -> Target { return &c.sagas.max_concurrent_requests; }, 1, 100'000},
+     [](C& c) -> Target { return &c.sagas.max_concurrent_requests; }, 1, max_request_concurrency},
     {"locks.max_requests", Kind::count, "100000",
      "Maximum number of held and waiting lock requests; one lease may use at most as many as remain free",
      [](C& c) -> Target { return &c.locks.max_requests; }, 1, 1'000'000},
@@ -253,23 +252,6 @@ const Key keys[] = {
      [](C& c) -> Target { return &c.memory.budget_bytes; }, 0, 16'384 * gib},
 };
 
-std::string format_bounds(const Key& key, std::string (*format)(std::uint64_t)) {
-  return fmt::format("{} to {}", format(key.min_value), format(key.max_value));
-}
-
-std::string format_count(std::uint64_t number) { return std::to_string(number); }
-
-template <class T>
-bool store(const std::optional<T>& value, Target target) {
-  if (value) *std::get<T*>(target) = *value;
-  return value.has_value();
-}
-
-bool assign_number(const Key& key, std::optional<std::uint64_t> number, Target target) {
-  if (!number || *number < key.min_value || *number > key.max_value) return false;
-  return store(number, target);
-}
-
 }  // namespace
 
 std::span<const Key> config_keys() { return keys; }
@@ -286,56 +268,20 @@ std::string_view policy_key_resource(std::string_view name) {
 
 std::string flag_name(std::string_view key) { return fmt::format("--{}", key); }
 
-std::string variable_name(std::string_view key) {
-  std::string variable = "VOW_";
-  for (const char c : key)
-    variable += c == '.' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return variable;
-}
+std::string to_toml(const std::string& key, const std::string& value) {
+  if (const std::string_view resource = policy_key_resource(key); !resource.empty())
+    return fmt::format("delivery.policy.{} = {}", toml_string(std::string(resource)), toml_string(value));
+  if (is_service_key(key)) return fmt::format("{} = {}", key, toml_string(value));
 
-bool assign(const Key& key, std::string_view text, Target target) {
-  switch (key.kind) {
-    case Kind::string:
-      return store<std::string>(std::string(text), target);
-    case Kind::boolean:
-      return (text == "true" || text == "false") && store<bool>(text == "true", target);
-    case Kind::count:
-      return assign_number(key, parse_number(text), target);
-    case Kind::size:
-      return assign_number(key, parse_size_bytes(text), target);
-    case Kind::duration:
-      return assign_number(key, parse_duration_ms(text), target);
-    case Kind::address:
-      return store<Endpoint>(text.empty() && key.default_value.empty() ? Endpoint() : parse_endpoint(text),
-                             target);
-    case Kind::addresses:
-      return store(parse_endpoints(text), target);
-    case Kind::choice:
-      return std::ranges::count(key.choices, text) > 0 && store<std::string>(std::string(text), target);
-  }
-  return false;
-}
+  const Kind kind = find_key(key)->kind;
+  if (kind == Kind::boolean) return fmt::format("{} = {}", key, value);
+  if (kind == Kind::count) return fmt::format("{} = {}", key, parse_number(value).value());
+  if (kind != Kind::addresses) return fmt::format("{} = {}", key, toml_string(value));
 
-std::string allowed_values(const Key& key) {
-  switch (key.kind) {
-    case Kind::string:
-      return "a string";
-    case Kind::boolean:
-      return "true or false";
-    case Kind::count:
-      return "an integer, " + format_bounds(key, format_count);
-    case Kind::size:
-      return "a size such as 64MB or 1GiB, " + format_bounds(key, format_size);
-    case Kind::duration:
-      return "a duration such as 250ms, 10s or 2h, " + format_bounds(key, format_duration);
-    case Kind::address:
-      return "an address such as 127.0.0.1:7400 or [::1]:7400";
-    case Kind::addresses:
-      return "addresses such as a:7401,b:7401,c:7401";
-    case Kind::choice:
-      return fmt::format("one of {}", fmt::join(key.choices, ", "));
-  }
-  return {};
+  const std::vector<Endpoint> addresses = parse_endpoints(value).value();
+  std::vector<std::string> elements;
+  for (const Endpoint& address : addresses) elements.push_back(toml_string(to_string(address)));
+  return fmt::format("{} = [{}]", key, fmt::join(elements, ", "));
 }
 
 }  // namespace vow::config

@@ -9,17 +9,11 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <variant>
-#include <vector>
 
+#include "common/process/setting_values.h"
 #include "coordinator/server/serve_config.h"
 
 namespace vow::config {
-
-enum class Kind : std::uint8_t { string, boolean, count, size, duration, address, addresses, choice };
-
-// The field of ServeConfig that receives a value.
-using Target = std::variant<std::string*, bool*, std::uint64_t*, Endpoint*, std::vector<Endpoint>*>;
 
 struct Key {
   std::string_view name;
@@ -31,6 +25,10 @@ struct Key {
   std::uint64_t min_value = 0;
   std::uint64_t max_value = 0;
   std::span<const std::string_view> choices{};
+
+  [[nodiscard]] ValueType type() const {
+    return {kind, min_value, max_value, choices, default_value.empty()};
+  }
 };
 
 // Returns all settings in display order.
@@ -42,11 +40,7 @@ struct Key {
 [[nodiscard]] std::string_view policy_key_resource(std::string_view name);
 
 [[nodiscard]] std::string flag_name(std::string_view key);
-[[nodiscard]] std::string variable_name(std::string_view key);
-
-// Stores the value. Returns false and changes nothing if `text` is malformed or out of range.
-[[nodiscard]] bool assign(const Key& key, std::string_view text, Target target);
-// Describes the valid values, such as "an integer, 1 to 64".
-[[nodiscard]] std::string allowed_values(const Key& key);
+// Formats a valid setting as `key = value`.
+[[nodiscard]] std::string to_toml(const std::string& key, const std::string& value);
 
 }  // namespace vow::config

@@ -14,6 +14,7 @@
 #include "common/base/result.h"
 #include "common/containers/boxed.h"
 #include "common/types/labels.h"
+#include "common/types/metric.h"
 #include "common/types/verdict.h"
 #include "coordinator/service/types/page.h"
 #include "coordinator/service/types/request_context.h"
@@ -230,29 +231,6 @@ struct TransactionFilter {
   ListSection section = ListSection::unfinished;  // of `after`
   std::size_t max_bytes = max_page_bytes;
 };
-
-using MetricLabels = std::map<std::string, std::string>;
-
-// A metric sample. The `buckets` of a histogram are upper bounds with cumulative counts.
-struct Metric {
-  enum class Kind : std::uint8_t { counter, gauge, histogram };
-  std::string name;  // vow_..., with the unit as suffix
-  std::string help;
-  Kind kind = Kind::gauge;
-  MetricLabels labels;
-  double value = 0;  // the sum, for a histogram
-  std::vector<std::pair<double, std::uint64_t>> buckets{};
-};
-
-[[nodiscard]] Metric gauge(std::string name, std::string help, auto value, MetricLabels labels = {}) {
-  return {std::move(name), std::move(help), Metric::Kind::gauge, std::move(labels),
-          static_cast<double>(value)};
-}
-
-[[nodiscard]] Metric counter(std::string name, std::string help, auto value, MetricLabels labels = {}) {
-  return {std::move(name), std::move(help), Metric::Kind::counter, std::move(labels),
-          static_cast<double>(value)};
-}
 
 // A readiness check.
 struct Check {

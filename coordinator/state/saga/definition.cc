@@ -31,13 +31,6 @@ std::size_t option_bytes(const Boxed<HttpOptions>& options) {
 
 bool is_http_call(std::string_view call) { return call.find("://") != std::string_view::npos; }
 
-bool is_valid_name(std::string_view text) {
-  const auto is_allowed = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' || c == '-';
-  };
-  return !text.empty() && text.size() <= max_name_bytes && std::all_of(text.begin(), text.end(), is_allowed);
-}
-
 std::string_view Step::call_of(bool is_compensation) const {
   if (!is_compensation) return call;
   return compensation ? std::string_view(*compensation) : std::string_view();

@@ -12,6 +12,7 @@
 #include "common/containers/boxed.h"
 #include "common/types/labels.h"
 #include "common/types/named_enum.h"
+#include "common/types/saga_limits.h"
 
 namespace vow::sagas {
 
@@ -160,10 +161,6 @@ struct Definition {
   bool operator==(const Definition&) const = default;
 };
 
-inline constexpr std::size_t max_name_bytes = 64;
-// Returns whether `text` can name a saga, a step, a signal or a service: 1 to 64 letters, digits, '-' or '_'.
-[[nodiscard]] bool is_valid_name(std::string_view text);
-
 // Sorts the steps topologically, otherwise preserving their order. Returns false, without changing anything,
 // if the dependencies form a cycle. All dependency indexes must be valid.
 [[nodiscard]] bool sort_steps(std::vector<Step>& steps);
@@ -174,7 +171,6 @@ inline constexpr std::size_t max_name_bytes = 64;
 inline constexpr std::size_t max_steps = 200;
 // Limit on the size of a definition, including its inputs.
 inline constexpr std::size_t max_definition_bytes = std::size_t{256} * 1024;
-inline constexpr std::size_t max_input_bytes = std::size_t{64} * 1024;  // of Definition::input
 inline constexpr std::size_t max_derived_allowance = std::size_t{1} << 20;
 // Parsing and reference checks stop after this many errors.
 inline constexpr std::size_t max_errors = 20;

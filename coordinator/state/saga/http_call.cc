@@ -1,7 +1,6 @@
 #include "coordinator/state/saga/http_call.h"
 
 #include <algorithm>
-#include <charconv>
 #include <vector>
 
 #include <fmt/format.h>
@@ -27,23 +26,6 @@ bool is_valid_authority(std::string_view authority) {
   if (host.starts_with('[') && host.ends_with(']'))
     return consists_of(host.substr(1, host.size() - 2), "0123456789abcdefABCDEF:.");
   return consists_of(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
-}
-
-std::string percent_decode(std::string_view encoded) {
-  std::string decoded;
-  for (std::size_t i = 0; i < encoded.size(); ++i) {
-    const char* const digits = encoded.data() + i + 1;
-    unsigned byte = 0;
-    const bool is_escape = encoded[i] == '%' && i + 2 < encoded.size() &&
-                           std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2;
-    if (is_escape) {
-      decoded += static_cast<char>(byte);
-      i += 2;
-    } else {
-      decoded += encoded[i];
-    }
-  }
-  return decoded;
 }
 
 std::string url_error(std::string_view call) {
@@ -153,17 +135,6 @@ std::string http_call_error(std::string_view call, const HttpOptions& options) {
       return fmt::format("status {} is in both \"accept_on\" and \"reject_on\"", status);
   }
   return {};
-}
-
-// A proxy and the server behind it may each decode the path, take a backslash for a slash, or drop
-// ";parameters".
-bool climbs(std::string_view url) {
-  std::string path = percent_decode(percent_decode(url.substr(0, url.find('?'))));
-  std::ranges::replace(path, '\\', '/');
-  return std::ranges::any_of(split_at(path, '/'), [](std::string_view segment) {
-    const std::string_view base = trim_blanks(segment.substr(0, segment.find(';')));
-    return base == "." || base == "..";
-  });
 }
 
 Result<std::string, std::string> expand_url(std::string_view call, const Lookup& lookup) {

@@ -23,9 +23,6 @@ inline constexpr std::uint64_t max_http_timeout_ms = 600'000;
 // does not quote the URL or a header value, which may contain secrets.
 [[nodiscard]] std::string http_call_error(std::string_view call, const HttpOptions& options);
 
-// Returns whether the path of a URL has a segment "." or "..", even for servers that first decode it twice.
-[[nodiscard]] bool climbs(std::string_view url);
-
 // Returns whether a value of the query or the headers has no placeholders, whatever it contains. A function
 // builds such values from untrusted text.
 [[nodiscard]] inline bool is_literal_parameter(std::string_view value, bool is_code) {

@@ -30,7 +30,7 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
   On<std::optional<services::TransactionInfo>(Xid)> on_show;
   std::vector<services::SessionInfo> session_list;
   std::vector<services::ResourceInfo> resource_list;
-  std::vector<services::Metric> metric_list;
+  std::vector<Metric> metric_list;
   std::vector<services::Check> check_list;
   std::map<NodeId, services::MemberAddresses> member_addresses;
   bool leading = true;
@@ -55,7 +55,7 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
     return it == member_addresses.end() ? services::MemberAddresses() : it->second;
   }
   std::map<NodeId, services::MemberAddresses> members() const override { return member_addresses; }
-  std::vector<services::Metric> metrics() const override { return metric_list; }
+  std::vector<Metric> metrics() const override { return metric_list; }
   std::vector<services::Check> checks() const override { return check_list; }
 
   ApiResult<void> retry(const Xid& xid) override;

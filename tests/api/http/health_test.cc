@@ -8,7 +8,6 @@
 namespace vow::http {
 namespace {
 
-using services::Metric;
 using ::testing::HasSubstr;
 using ::testing::Not;
 

@@ -311,9 +311,7 @@ TEST(Limits, EvictsIdleConnectionsAtDescriptorLimit) {
 
 TEST(Limits, MetricsIncludeProcessMetrics) {
   Options options = few_connections();
-  options.process_metrics = [] {
-    return std::vector<services::Metric>{{"process_max_fds", "help", {}, {}, 7}};
-  };
+  options.process_metrics = [] { return std::vector<Metric>{{"process_max_fds", "help", {}, {}, 7}}; };
   TestServer server(options);
   EXPECT_THAT(server.get("/metrics").body, HasSubstr("process_max_fds 7\n"));
 }

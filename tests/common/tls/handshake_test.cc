@@ -7,8 +7,8 @@
 #include <gtest/gtest.h>
 #include <openssl/ssl.h>
 
-#include "common/http/client.h"
 #include "common/net/dialer.h"
+#include "coordinator/api/http/loop_executor.h"
 #include "tests/common/rpc/raw_socket.h"
 #include "tests/common/rpc/served.h"
 #include "tests/support/certificates.h"
@@ -131,7 +131,7 @@ TEST_F(TlsTest, CallsAreForwardedOnlyToNodes) {
     options_.tls =
         load_tls(authority_.issue({.kind = Authority::Kind::node, .name = name, .hosts = {"127.0.0.1"}}));
     start();
-    http::Client relay({.tls = server_tls_}, served_->loop);
+    http::Client relay({.tls = server_tls_}, http::on_loop(served_->loop));
     const auto sent = std::make_shared<std::promise<bool>>();
     // The Thrift server closes the connection without a response.
     relay.send({.method = "GET",
