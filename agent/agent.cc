@@ -67,7 +67,7 @@ std::vector<server::CertificateWatcher::Watched> load_services(const AgentConfig
 
 struct Agent::Parts {
   Parts(const AgentConfig& settings, const client_options& options)
-      : watcher(load_services(settings, named_services), server::log), owner(options) {}
+      : watcher(load_services(settings, named_services), server::log), owner(make_agent_client(options)) {}
 
   [[nodiscard]] AgentStatus status() const {
     AgentStatus current;
@@ -86,7 +86,6 @@ struct Agent::Parts {
 };
 
 Agent::Agent(const AgentConfig& settings, client_options options) {
-  options.is_agent = true;
   options.lease_ttl = relay_lease_ttl;
   options.log = log_from_sdk;
   options.tracer = make_message_tracer();
@@ -95,7 +94,8 @@ Agent::Agent(const AgentConfig& settings, client_options options) {
 
   for (const auto& [resource_name, url] : settings.databases) {
     if (const auto serving = settings.served.find(resource_name); serving != settings.served.end()) {
-      parts_->served[resource_name] = serve_database(owner, resource_name, url, serving->second);
+      parts_->served[resource_name] =
+          std::make_unique<ServedDatabase>(owner, resource_name, url, serving->second);
     }
     if (settings.routes.empty()) continue;
 

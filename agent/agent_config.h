@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/sinks/kafka_config.h"
 #include "common/base/endpoint.h"
 #include "common/base/result.h"
 #include "common/process/service_settings.h"
@@ -13,17 +14,6 @@
 #include "database-tools/serving_options.h"
 
 namespace vow::agent {
-
-struct KafkaConfig {
-  std::string brokers{};  // comma-separated
-  bool tls = false;
-  std::string ca_file{};  // empty selects the authorities of the system
-  std::string cert_file{};
-  std::string key_file{};
-  std::string sasl_mechanism{};
-  std::string username{};
-  std::string password_file{};
-};
 
 // Exactly one of `service`, `kafka` and `saga` is set.
 struct RouteConfig {

@@ -1,5 +1,5 @@
-# Not part of the installed SDK: unlike its core, this library links the drivers.
-vow_library(inspection
+# Unlike the SDK, this library links the drivers.
+vow_library(database_tools
   SOURCES database_url.cc mysql.cc participant_database.cc postgres.cc seata_branches.cc sqlite.cc
   PRECOMPILED sdk
   DEPENDS sdk

@@ -22,6 +22,7 @@
 #include "participant-sdk/cpp/lock/locks.h"
 #include "participant-sdk/cpp/messages/validation.h"
 #include "participant-sdk/cpp/support/errors.h"
+#include "relay/outbox/adapters.h"
 #include "relay/sink_worker.h"
 
 #include "vow/client.h"
@@ -196,7 +197,7 @@ void Relay::run(const std::stop_token& stop) {
 }
 
 std::shared_ptr<sql::Outbox> Relay::connect(const std::stop_token& stop) {
-  std::shared_ptr<sql::Outbox> outbox = database_->open_outbox(stop);
+  std::shared_ptr<sql::Outbox> outbox = sql::open_outbox(*database_, stop);
   if (outbox) return outbox;
   throw bad_options("resource '" + resource_ + "' does not support messages",
                     "start the relay for a PostgreSQL, MariaDB, MySQL or SQLite resource");

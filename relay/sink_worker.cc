@@ -39,7 +39,7 @@ std::string check_outbox_row(const sql::OutboxRow& row) {
                        row.header_bytes);
   }
   if (!row.xid.empty() && !txn::parse_xid(row.xid)) return "the xid " + quoted(row.xid) + " is malformed";
-  return check_stored_message({.id = row.id, .topic = row.topic, .key = row.key, .payload = {}});
+  return check_stored_message(row.id, row.topic, row.key, /*payload=*/{}, /*headers=*/{});
 }
 
 void reject_as_invalid(BatchRow& item, const std::string& reason) {
@@ -67,7 +67,8 @@ Result<message, std::string> to_message(const sql::OutboxRow& row, sql::OutboxCo
                  .headers = *std::move(headers),
                  .created_at = SystemClock::time_point(std::clamp(row.created_at, {}, latest))};
 
-  std::string problem = check_stored_message(loaded);
+  std::string problem =
+      check_stored_message(loaded.id, loaded.topic, loaded.key, loaded.payload, loaded.headers);
   if (!problem.empty()) return Failure{std::move(problem)};
   return loaded;
 }

@@ -1,13 +1,13 @@
-// The parts of sql::Store that only an agent uses. docs/internals/participant-sql.md specifies the statements.
+#include "agent/serving/agent_tables.h"
+
 #include <stdexcept>
 
 #include <fmt/format.h>
 
 #include "common/types/xid.h"
-#include "participant-sdk/cpp/databases/sql/branch_table.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
 
-namespace vow::sql {
+namespace vow::agent {
 namespace {
 
 constexpr std::int64_t recent_commit_ms = 3'600'000;
@@ -18,28 +18,44 @@ std::string table_id_condition(std::int64_t id) {
 
 }  // namespace
 
-std::string Store::scope_query(std::uint32_t cluster_id, std::int64_t id) {
-  return fmt::format("select {} from {} where {}", scope_of(cluster_id, resource_), table(branch_schema),
-                     table_id_condition(id));
+AgentTables::AgentTables(sql::Store& store, std::string resource)
+    : store_(store), resource_(std::move(resource)) {
+  store_.set_probe_scope(std::bind_front(&AgentTables::probe_scope, this));
 }
 
-void Store::register_resource(std::uint32_t cluster_id, std::int64_t id) {
-  const std::string resource = substitute(dialect_.text, to_hex(resource_));
+std::int64_t AgentTables::create(std::uint64_t new_id) {
+  for (const sql::TableSchema* schema : sql::table_schemas) store_.create(*schema);
+  store_.detect_table();
+  store_.create_table_id(new_id);
+
+  const std::int64_t id = store_.table_id();
+  if (id <= 0) throw std::runtime_error("its table vow_branch has been dropped");
+  return id;
+}
+
+std::string AgentTables::probe_scope(std::uint32_t cluster_id) {
+  return fmt::format("(select {} from {} where {})", sql::scope_of(cluster_id, resource_),
+                     store_.table(sql::branch_schema), table_id_condition(required_table_id_));
+}
+
+void AgentTables::register_resource(std::uint32_t cluster_id, std::int64_t id) {
+  const std::string resource = sql::substitute(store_.syntax().text, sql::to_hex(resource_));
   const std::string lookup = fmt::format("select scope from {} where name = {} and cluster_id = {} limit 1",
-                                         table(resource_schema), resource, cluster_id);
+                                         store_.table(sql::resource_schema), resource, cluster_id);
   const std::string insert = fmt::format(
-      "insert into {} (name, cluster_id, scope) select {}, {}, {} from {} where {}", table(resource_schema),
-      resource, cluster_id, scope_of(cluster_id, resource_), table(branch_schema), table_id_condition(id));
+      "insert into {} (name, cluster_id, scope) select {}, {}, {} from {} where {}",
+      store_.table(sql::resource_schema), resource, cluster_id, sql::scope_of(cluster_id, resource_),
+      store_.table(sql::branch_schema), table_id_condition(id));
 
   bool is_registered = false;
-  if_table_exists(resource_schema, [&](const RunFunction& run, const std::string& /*name*/) {
+  store_.if_table_exists(sql::resource_schema, [&](const sql::RunFunction& run, const std::string& /*name*/) {
     // Read first, because an insert would wait for the prepared InnoDB branches that have read the row.
     is_registered = !run(lookup).rows.empty();
     if (is_registered) return;
 
     try {
       is_registered = run(insert).affected_rows > 0;
-    } catch (const failure& cause) {
+    } catch (const sql::failure& cause) {
       // A violated constraint means that another agent was faster.
       if (!cause.info().sqlstate.starts_with("23")) throw;
       is_registered = !run(lookup).rows.empty();
@@ -49,10 +65,10 @@ void Store::register_resource(std::uint32_t cluster_id, std::int64_t id) {
 }
 
 // Changes a column without an index, so that PostgreSQL can reclaim the old versions without a vacuum.
-bool Store::update_table_id_row(std::int64_t id) {
+bool AgentTables::update_table_id_row(std::int64_t id) {
   bool is_updated = false;
-  if_table_exists(branch_schema, [&](const RunFunction& run, const std::string& name) {
-    const query_result updated =
+  store_.if_table_exists(sql::branch_schema, [&](const sql::RunFunction& run, const std::string& name) {
+    const sql::query_result updated =
         run(fmt::format("update {} set deadline = deadline + 1 where {}", name, table_id_condition(id)));
     is_updated = updated.affected_rows > 0;
   });
@@ -61,24 +77,26 @@ bool Store::update_table_id_row(std::int64_t id) {
 
 // Neither old markers nor the expiry bound are evidence, because they outlive a move of the resource. A row with
 // the nonce 0 is only the trace of a probe.
-bool Store::has_commits(std::uint32_t cluster_id) {
+bool AgentTables::has_commits(std::uint32_t cluster_id) {
   return has_marker_where(fmt::format("scope = {} and deadline > (select {}) - {} and nonce <> 0",
-                                      scope_of(cluster_id, resource_), dialect_.now, recent_commit_ms));
+                                      sql::scope_of(cluster_id, resource_), store_.syntax().now,
+                                      recent_commit_ms));
 }
 
-bool Store::has_marker(const preparation& id) {
+bool AgentTables::has_marker(const preparation& id) {
   return has_marker_where(
-      fmt::format("(scope, deadline, xid, branch) = ({}) and nonce <> 0", marker_key(resource_, id)));
+      fmt::format("(scope, deadline, xid, branch) = ({}) and nonce <> 0", sql::marker_key(resource_, id)));
 }
 
-bool Store::has_marker_where(const std::string& condition) {
+bool AgentTables::has_marker_where(const std::string& condition) {
   const std::string lookup =
-      fmt::format("select 1 from {} where {} limit 1", table(marker_schema), condition);
+      fmt::format("select 1 from {} where {} limit 1", store_.table(sql::marker_schema), condition);
 
   std::optional<bool> is_found;
-  with_table("reading vow_xa", [&](const RunFunction& run) { is_found = !run(lookup).rows.empty(); });
+  store_.with_table("reading vow_xa",
+                    [&](const sql::RunFunction& run) { is_found = !run(lookup).rows.empty(); });
   if (!is_found) throw std::runtime_error("vow_xa has been dropped; run `vow doctor --fix`");
   return *is_found;
 }
 
-}  // namespace vow::sql
+}  // namespace vow::agent

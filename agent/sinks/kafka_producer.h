@@ -14,7 +14,7 @@
 
 #include <librdkafka/rdkafka.h>
 
-#include "agent/agent_config.h"
+#include "agent/sinks/kafka_config.h"
 
 #include "vow/relay.h"
 

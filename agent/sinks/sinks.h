@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "agent/agent_config.h"
+#include "agent/sinks/kafka_config.h"
 #include "common/process/named_service.h"
 
 #include "vow/relay.h"

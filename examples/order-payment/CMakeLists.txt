@@ -5,7 +5,7 @@
 cmake_minimum_required(VERSION 3.25)
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   project(order-payment LANGUAGES CXX)
-  find_package(Vow 0.2 REQUIRED COMPONENTS poco postgres mysql sqlite)
+  find_package(Vow 0.2 REQUIRED COMPONENTS poco postgres mysql sqlite relay)
 endif()
 
 # Code shared by the services.
@@ -28,6 +28,7 @@ endif()
 
 add_executable(shop-inventory inventory/main.cc)
 add_executable(shop-payments payments/main.cc payments/charger.cc)
+target_link_libraries(shop-payments PRIVATE Vow::relay)
 add_executable(shop-orders orders/main.cc)
 add_executable(shop-settlement settlement/main.cc)
 # The same services without Vow, for comparison.

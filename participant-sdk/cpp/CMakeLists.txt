@@ -4,7 +4,7 @@ vow_library(sdk
   SOURCES
     branch/branch_names.cc branch/command_dispatcher.cc branch/phase_two.cc branch/resource_registry.cc branch/shared_branches.cc client/client.cc
     client/resource.cc client/row_locks_and_fencing.cc client/sagas.cc client/service.cc core/client_core.cc deadlock/deadlock_reporter.cc lock/lease_keeper.cc lock/locks.cc
-    propagation/context.cc propagation/dedup_cache.cc recovery/outcome_resolver.cc recovery/recovery.cc saga/saga_runner.cc saga/step_json.cc
+    propagation/context.cc propagation/dedup_cache.cc recovery/outcome_resolver.cc recovery/recovery.cc recovery/service_role.cc saga/saga_runner.cc saga/step_json.cc
     session/ack_batcher.cc session/clusters.cc session/coordinator_session.cc session/leader_monitor.cc support/errors.cc support/runtime.cc support/thread_pool.cc support/trace_span.cc
     tcc/actions.cc tcc/barrier.cc tcc/saga_steps.cc transaction/commit.cc transaction/registered.cc transaction/retry_loop.cc transaction/served_request.cc transaction/transaction.cc
     support/work_scope.cc
@@ -19,10 +19,8 @@ vow_library(sdk
     databases/sqlite/tables.cc databases/sqlite/write_set.cc databases/sqlite/write_transaction.cc databases/sqlite/xa/foreign_keys.cc
     databases/sqlite/xa/guard_triggers.cc databases/sqlite/xa/phase_two.cc databases/sqlite/xa/row_images.cc databases/sqlite/xa/xa_branch.cc
     messages/validation.cc client/messages.cc databases/sql/messages.cc
-    ../../relay/outbox/mysql.cc ../../relay/outbox/postgres.cc ../../relay/outbox/outbox.cc ../../relay/outbox/sqlite.cc
-    ../../relay/completions.cc ../../relay/postponements.cc ../../relay/relay.cc ../../relay/sink_worker.cc
     client/snapshots.cc databases/mysql/snapshot_reader.cc databases/postgres/snapshot_reader.cc databases/sql/snapshot_reader.cc databases/sql/seata.cc
-    databases/sqlite/adapter/snapshot_reader.cc ../../agent/serving/agent_tables.cc
+    databases/sqlite/adapter/snapshot_reader.cc
   PRECOMPILED sdk
   DEPENDS json_text rpc_client types)
 find_path(VOW_SQLITE_HEADER sqlite3.h REQUIRED)

@@ -5,7 +5,7 @@
 #include <fmt/ranges.h>
 
 #include "participant-sdk/cpp/databases/mysql/server.h"
-#include "relay/outbox/outbox.h"
+#include "relay/outbox/adapters.h"
 
 namespace vow::mysql {
 namespace {
@@ -61,9 +61,12 @@ class MysqlOutbox final : public sql::ServerOutbox {
 
 }  // namespace
 
-std::shared_ptr<sql::Outbox> Server::open_outbox(const std::stop_token& stop) {
-  return std::make_shared<MysqlOutbox>(connections_.open(sql::Role::control, /*must_be_writable=*/true),
-                                       stop);
+std::shared_ptr<sql::Outbox> open_outbox(database& db, const std::stop_token& stop) {
+  auto* const server = dynamic_cast<Server*>(&db);
+  if (server == nullptr) return nullptr;
+
+  return std::make_shared<MysqlOutbox>(
+      server->connections().open(sql::Role::control, /*must_be_writable=*/true), stop);
 }
 
 }  // namespace vow::mysql

@@ -8,6 +8,7 @@
 
 #include "participant-sdk/cpp/databases/sql/values.h"
 #include "participant-sdk/cpp/support/errors.h"
+#include "relay/outbox/adapters.h"
 
 namespace vow::sql {
 namespace {
@@ -292,6 +293,12 @@ query_result ServerOutbox::scan(const std::string& statement) {
   query_result result = conn.run(statement);
   conn.clear_deadline();
   return result;
+}
+
+std::shared_ptr<Outbox> open_outbox(database& db, const std::stop_token& stop) {
+  if (auto outbox = postgres::open_outbox(db, stop)) return outbox;
+  if (auto outbox = mysql::open_outbox(db, stop)) return outbox;
+  return sqlite::open_outbox(db, stop);
 }
 
 }  // namespace vow::sql

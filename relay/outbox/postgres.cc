@@ -9,7 +9,7 @@
 #include "participant-sdk/cpp/databases/postgres/server.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
 #include "participant-sdk/cpp/support/errors.h"
-#include "relay/outbox/outbox.h"
+#include "relay/outbox/adapters.h"
 
 namespace vow::postgres {
 namespace {
@@ -139,8 +139,11 @@ class PostgresOutbox final : public sql::ServerOutbox {
 
 }  // namespace
 
-std::shared_ptr<sql::Outbox> Server::open_outbox(const std::stop_token& stop) {
-  std::unique_ptr<Session> conn = connections_.open(sql::Role::control, /*must_be_writable=*/true);
+std::shared_ptr<sql::Outbox> open_outbox(database& db, const std::stop_token& stop) {
+  auto* const server = dynamic_cast<Server*>(&db);
+  if (server == nullptr) return nullptr;
+
+  std::unique_ptr<Session> conn = server->connections().open(sql::Role::control, /*must_be_writable=*/true);
   const bool has_encoding = conn->run("show server_encoding").rows.at(0).at(0) != "SQL_ASCII";
   std::string durable_sql = conn->durable_sql();
   return std::make_shared<PostgresOutbox>(std::move(conn), std::move(durable_sql), has_encoding, stop);

@@ -1,3 +1,5 @@
+// The relay's statements for SQLite (docs/internals/relay.md). They run on the process's one connection, between
+// branches.
 #include <optional>
 #include <stdexcept>
 #include <thread>
@@ -5,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "participant-sdk/cpp/databases/sqlite/adapter/open.h"
 #include "participant-sdk/cpp/databases/sqlite/branch_table.h"
 #include "relay/outbox/adapters.h"
 
@@ -74,8 +77,9 @@ class SqliteOutbox final : public sql::Outbox {
 
 }  // namespace
 
-std::shared_ptr<sql::Outbox> make_outbox(Database& db, const std::stop_token& stop) {
-  return std::make_shared<SqliteOutbox>(db, stop);
+std::shared_ptr<sql::Outbox> open_outbox(database& db, const std::stop_token& stop) {
+  Database* const engine = database_of(db);
+  return engine != nullptr ? std::make_shared<SqliteOutbox>(*engine, stop) : nullptr;
 }
 
 }  // namespace vow::sqlite

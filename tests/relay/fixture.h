@@ -16,7 +16,7 @@
 
 #include "participant-sdk/cpp/databases/sql/schema.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
-#include "relay/outbox/outbox.h"
+#include "relay/outbox/adapters.h"
 #include "tests/support/eventually.h"
 #include "tests/support/mysql_server.h"
 #include "tests/support/postgres_server.h"

@@ -13,7 +13,7 @@ class RelayOnServer : public RelayFixture {
  protected:
   // Returns a connection of a relay with the token 1.
   [[nodiscard]] std::shared_ptr<sql::Outbox> claim_outbox() {
-    std::shared_ptr<sql::Outbox> outbox = adapter_->open_outbox({});
+    std::shared_ptr<sql::Outbox> outbox = sql::open_outbox(*adapter_, {});
     claim_ = outbox->claim("relay/orders", 1);
     return outbox;
   }

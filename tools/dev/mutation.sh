@@ -15,6 +15,8 @@ test_dir_of() { # FILE
   local dir
   case $1 in
     participant-sdk/cpp/*) dir=tests/sdk/${1#*/cpp/} ;;
+    common/http/* | common/process/*) dir=tests/server ;;
+    database-tools/*) dir=tests/cli ;;
     common/net/*) dir=tests/common/rpc ;;
     *) dir=tests/${1#coordinator/} ;;
   esac

@@ -16,7 +16,7 @@ threads="common/net common/rpc common/tls coordinator/node coordinator/cluster c
 
 declare -A covered_paths=(
   [release]="cmake CMakeLists.txt CMakePresets.json cli common coordinator thrift testkit"
-  [heavy]="$branches $cpp_sdk/lock $cpp_sdk/message_relay $cpp_sdk/package coordinator/*/lock/* coordinator/*/saga/* coordinator/api/seata
+  [heavy]="$branches $cpp_sdk/lock relay $cpp_sdk/package coordinator/*/lock/* coordinator/*/saga/* coordinator/api/seata
     cli/databases tests/faults tests/sdk/matrix tests/package"
   [console]="coordinator/api/console coordinator/service/status thrift/client.thrift tests/api/console"
   [clients]="participant-sdk agent coordinator/api/seata coordinator/*/registered/* cli/databases cli/recovery tests/guide
@@ -29,7 +29,7 @@ declare -A covered_paths=(
   [frameworks]="$other_sdks $cpp_sdk/propagation $cpp_sdk/include/vow/asio.h examples/frameworks $chaos/*frameworks.py"
   [languages]="coordinator/api/seata coordinator/*/registered/* participant-sdk/*registered* participant-sdk/java participant-sdk/typescript
     $chaos/workloads/languages.py"
-  [messages]="agent participant-sdk/*messages* participant-sdk/*outbox* $cpp_sdk/message_relay $chaos/*messages*"
+  [messages]="agent participant-sdk/*messages* participant-sdk/*outbox* relay $chaos/*messages*"
   [snapshots]="coordinator/service/*hold* participant-sdk/*snapshot* participant-sdk/*reader* cli/databases/dump $chaos/*snapshots*"
   [disaster]="cli/recovery cli/databases/audit coordinator/service/restore coordinator/*/backup.* coordinator/*/forced_outcomes.*
     $chaos/*disaster*"

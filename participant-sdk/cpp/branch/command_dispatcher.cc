@@ -233,11 +233,10 @@ void CommandDispatcher::execute(const wire::Command& command) {
 
   try {
     check_supported(command.action);
-    if (runtime_.options().is_agent) {
-      execute_as_agent(command);
-    } else if (command.action == wire::Action::prepare) {
+    const bool is_executed = try_execute_by_role(command, report);
+    if (!is_executed && command.action == wire::Action::prepare) {
       prepare_shared(command);
-    } else {
+    } else if (!is_executed) {
       // If another thread has claimed the branch, that thread reports or redispatches the command.
       if (phase_two_.defer_if_busy(runtime_.lock(), id.name(), command)) return;
 
@@ -253,7 +252,6 @@ void CommandDispatcher::execute(const wire::Command& command) {
     }
     report.completed = true;
   } catch (const std::exception& failure) {
-    report.reassign = runtime_.options().is_agent;  // The service may have another database or role.
     report.__set_error(without_retry_advice(failure).substr(0, max_error_bytes));
     runtime_.log(log_level::warning,
                  fmt::format("{} on {}: {}", id.name(), command.resource, without_retry_advice(failure)));
@@ -264,18 +262,9 @@ void CommandDispatcher::execute(const wire::Command& command) {
   phase_two_.report(std::move(report), command.resource, is_urgent);
 }
 
-void CommandDispatcher::execute_as_agent(const wire::Command& command) {
-  // A leader that does not know agents sends every command of the resource.
-  const preparation id = branch_id(command);
-  const bool is_phase_two =
-      command.action == wire::Action::commit || command.action == wire::Action::rollback;
-  if (!is_phase_two || id.nonce == 0 || id.is_barrier()) {
-    throw std::runtime_error("an agent finishes only prepared xa branches: upgrade the coordinator");
-  }
-
+bool CommandDispatcher::try_execute_by_role(const wire::Command& command, wire::Report& report) {
   const auto pin = resources_.pin(command.resource);
-  if (!pin) throw std::runtime_error("this process no longer serves " + command.resource);
-  pin->agent->finish(command, id);
+  return pin && pin->role.try_execute(command, report);
 }
 
 void CommandDispatcher::prepare_shared(const wire::Command& command) {

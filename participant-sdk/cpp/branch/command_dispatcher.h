@@ -33,7 +33,8 @@ class CommandDispatcher {
 
  private:
   void execute(const wire::Command& command);
-  void execute_as_agent(const wire::Command& command);
+  // See ResourceRole::try_execute().
+  [[nodiscard]] bool try_execute_by_role(const wire::Command& command, wire::Report& report);
   void execute_step(const wire::Command& command);
   // Calls the step's action or its compensation, and adds the output to `report`.
   void invoke_step(const wire::Command& command, ResourceRegistry::Entry& resource, wire::Report& report);

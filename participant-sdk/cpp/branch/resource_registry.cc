@@ -76,8 +76,7 @@ void ResourceRegistry::announce() {
     std::vector<std::string> steps;
     auto lock = runtime_.lock();
     for (const auto& [name, entry] : entries_) {
-      if (entry.is_removing) continue;
-      if (entry.agent != nullptr && !entry.agent->is_served_in(session.cluster_id())) continue;
+      if (entry.is_removing || !entry.role.is_served_in(session.cluster_id())) continue;
       resources.push_back(name);
       steps.insert(steps.end(), entry.steps.begin(), entry.steps.end());
     }

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <map>
 
-#include "participant-sdk/cpp/branch/agent_resource.h"
+#include "participant-sdk/cpp/branch/resource_role.h"
 #include "participant-sdk/cpp/session/clusters.h"
 #include "participant-sdk/cpp/support/runtime.h"
 #include "participant-sdk/cpp/support/thread_pool.h"
@@ -20,7 +20,7 @@ struct ResourceRef {
   database& db;
   Actions& actions;
   const std::atomic<bool>& has_actions;
-  AgentResource* agent = nullptr;  // set in an agent
+  ResourceRole& role;
 };
 
 // Thread-safe.

@@ -117,7 +117,8 @@ client_options client_options::resolved() const {
 }
 
 client::client(const client_options& options)
-    : core_(std::make_shared<sdk::ClientCore>(options.resolved(), sdk::run_saga_step)) {}
+    : core_(std::make_shared<sdk::ClientCore>(options.resolved(), sdk::SessionKind::service,
+                                              sdk::run_saga_step)) {}
 client::~client() {
   // A forked child has no client threads to join, so it leaks the client.
   if (core_->is_owner_process()) {

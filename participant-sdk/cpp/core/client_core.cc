@@ -4,10 +4,11 @@
 
 namespace vow::sdk {
 
-ClientCore::ClientCore(client_options config, RunSagaStep run_saga_step)
+ClientCore::ClientCore(client_options config, SessionKind kind, RunSagaStep run_saga_step)
     : Runtime(std::move(config)),
       dispatcher_(*this, clusters_, resources_, phase_two_, shared_, tasks_,
-                  std::bind_front(run_saga_step, std::ref(*this))) {
+                  std::bind_front(run_saga_step, std::ref(*this))),
+      clusters_(*this, kind, std::bind_front(&ClientCore::accept, this)) {
   shared_recovery_ = std::thread([this] { shared_.run_cleanup(); });
   pthread_setname_np(shared_recovery_.native_handle(), "vow-sdk-shared");
   if (probe() != nullptr) probe()->begin(*this);

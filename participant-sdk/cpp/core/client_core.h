@@ -15,7 +15,7 @@ class ClientCore final : public Runtime, private ProbeTarget {
  public:
   // Saga steps may run transactions, which depend on this class, so the owner passes that function in.
   using RunSagaStep = void (*)(ClientCore&, const wire::Command&, std::stop_token, const SagaStepBody&);
-  ClientCore(client_options config, RunSagaStep run_saga_step);
+  ClientCore(client_options config, SessionKind kind, RunSagaStep run_saga_step);
   ~ClientCore();
 
   [[nodiscard]] Clusters& clusters() { return clusters_; }
@@ -62,7 +62,7 @@ class ClientCore final : public Runtime, private ProbeTarget {
   OutcomeResolver outcomes_{*this, clusters_, resources_};
   SagaRunner sagas_{*this, clusters_};
   // Its threads call the members above, whose constructors only store a reference to it.
-  Clusters clusters_{*this, std::bind_front(&ClientCore::accept, this)};
+  Clusters clusters_;
   LeaseKeeper leases_{clock(), options()};
   DeadlockReporter deadlocks_{*this, clusters_, resources_, phase_two_};
   std::thread shared_recovery_;

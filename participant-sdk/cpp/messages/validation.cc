@@ -132,21 +132,21 @@ std::string check_message(std::string_view topic, std::string_view key, std::str
   return check_message_headers(headers);
 }
 
-std::string check_stored_message(const message& stored) {
+std::string check_stored_message(std::string_view id, std::string_view topic, std::string_view key,
+                                 std::string_view payload, message_headers headers) {
   // Sinks send the ID and the trace context as headers.
-  if (!is_message_name(stored.id, max_message_id_bytes)) {
+  if (!is_message_name(id, max_message_id_bytes)) {
     return fmt::format("the ID {} must have 1 to {} letters, digits, dots, hyphens and underscores",
-                       quoted(stored.id), max_message_id_bytes);
+                       quoted(id), max_message_id_bytes);
   }
 
-  message_headers headers = stored.headers;
   const auto trace =
       std::ranges::find_if(headers, [](const auto& item) { return item.first == "traceparent"; });
   if (trace != headers.end()) {
     if (!is_message_name(trace->second, traceparent_bytes)) return "the header \"traceparent\" is malformed";
     headers.erase(trace);
   }
-  return check_message(stored.topic, stored.key, stored.payload, headers);
+  return check_message(topic, key, payload, headers);
 }
 
 std::string check_inbox_key(std::string_view consumer, std::string_view id) {

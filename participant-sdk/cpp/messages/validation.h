@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "vow/relay.h"
+#include "vow/resource.h"
 
 namespace vow::sdk {
 
@@ -18,7 +18,9 @@ inline constexpr std::size_t max_message_payload_bytes = std::size_t{512} * 1024
 [[nodiscard]] std::string check_message(std::string_view topic, std::string_view key,
                                         std::string_view payload, const message_headers& headers);
 // Checks a row of the outbox, which plain SQL may have inserted. It has an ID, and may have a `traceparent`.
-[[nodiscard]] std::string check_stored_message(const message& stored);
+[[nodiscard]] std::string check_stored_message(std::string_view id, std::string_view topic,
+                                               std::string_view key, std::string_view payload,
+                                               message_headers headers);
 // Checks the arguments of once().
 [[nodiscard]] std::string check_inbox_key(std::string_view consumer, std::string_view id);
 

@@ -17,10 +17,12 @@ function(vow_install_sdk kind component)
   install(TARGETS vow_sdk_${kind} EXPORT Vow_${kind} LIBRARY ${install_args} ARCHIVE ${install_args})
   install(EXPORT Vow_${kind} FILE VowTargets_${kind}.cmake NAMESPACE Vow:: DESTINATION ${cmake_dir} ${install_args})
 
-  if(kind STREQUAL "static" AND TARGET vow_module_testing)
-    install(TARGETS vow_module_testing EXPORT Vow_testing ARCHIVE ${install_args})
-    install(EXPORT Vow_testing FILE VowTargets_testing.cmake NAMESPACE Vow:: DESTINATION ${cmake_dir} ${install_args})
-  endif()
+  foreach(name ${Vow_MODULES})
+    if(Vow_${name}_WITH_LIBRARY AND kind STREQUAL "static" AND TARGET vow_module_${name})
+      install(TARGETS vow_module_${name} EXPORT Vow_${name} ARCHIVE ${install_args})
+      install(EXPORT Vow_${name} FILE VowTargets_${name}.cmake NAMESPACE Vow:: DESTINATION ${cmake_dir} ${install_args})
+    endif()
+  endforeach()
 
   set(VOW_KIND ${kind})
   configure_package_config_file(${Vow_PACKAGE_DIR}/VowConfig.cmake.in ${out}/VowConfig.cmake

@@ -17,5 +17,6 @@ vow_module(poco DEBIAN libpoco-dev PACKAGE Poco COMPONENTS Foundation JSON Net L
   PC_LIBS -lPocoNet -lPocoJSON -lPocoFoundation)
 vow_module(thrift DEBIAN libthrift-dev PKG_CONFIG thrift)
 vow_module(grpc OPTIONAL DEBIAN libgrpc++-dev PKG_CONFIG grpc++)
+vow_module(relay WITH_LIBRARY PC_LIBS -lvow-relay)
 vow_module(testing WITH_LIBRARY DEBIAN "libsqlite3-dev and libpoco-dev" PACKAGE SQLite3 LINKS SQLite::SQLite3
   PC_LIBS -lvow-testing -lsqlite3 -lPocoJSON -lPocoFoundation)

@@ -145,9 +145,14 @@ std::size_t Recovery::scan_all() {
 
 void Recovery::try_scan(const Resource& resource, State& state) {
   try {
-    const bool has_scanned = resource.agent != nullptr
-                                 ? try_agent_scan(resource, state)
-                                 : resource.db.try_run_exclusive([&] { scan(resource, state); });
+    const auto finish_orphans = [&] {
+      const std::uint64_t finished_earlier = phase_two_.finished(runtime_.lock()).added();
+      (void)reconcile_orphans(resource, state, resource.db.list_prepared(), finished_earlier);
+    };
+    const ResourceRole::ScanSteps steps{.scan = [&] { scan(resource, state); },
+                                        .finish_orphans = finish_orphans};
+
+    const bool has_scanned = resource.role.try_scan(steps, state.identity);
     if (!state.scan_error.empty()) {
       state.scan_error.clear();
       state.delay = std::min(state.delay, follow_up_delay);
@@ -161,29 +166,6 @@ void Recovery::try_scan(const Resource& resource, State& state) {
   // Report the error, or that the leader should expect a scan.
   ++state.found;
   reconcile(resource, state, /*found=*/{}, /*is_scan=*/false);
-}
-
-bool Recovery::try_agent_scan(const Resource& resource, State& state) {
-  const AgentResource::Condition condition = resource.agent->condition();
-  state.table_id = condition.table_id;
-  if (condition.is_replica) throw std::runtime_error(condition.setup_error + condition.write_error);
-
-  // Finish the branches of an unusable database too, because the agent's checks may be waiting for a table
-  // lock that waits for these branches. This is no scan: the database may be another one, and must then
-  // clear no findings.
-  if (state.table_id == 0) {
-    Found old;
-    for (const auto& [id, age] : resource.db.list_prepared()) {
-      if (age >= runtime_.options().recovery_age) old.push_back(found_branch(id.name()));
-    }
-    if (!old.empty()) reconcile(resource, state, old, /*is_scan=*/false);
-    if (!condition.setup_error.empty()) throw std::runtime_error(condition.setup_error);
-    return false;
-  }
-
-  // Do not take the lock of the services' scans. A frozen process keeps it, and leaves branches for the agent.
-  scan(resource, state);
-  return true;
 }
 
 void Recovery::scan(const Resource& resource, State& state) {
@@ -204,15 +186,7 @@ void Recovery::scan(const Resource& resource, State& state) {
     for (auto& row : list_open_rows(*store, clusters_)) listed.push_back({std::move(row.id), row.age});
   }
 
-  if (resource.agent == nullptr) {
-    state.table_id = read_table_id(resource, state);
-  } else {
-    state.clusters_with_commits.clear();
-    for (const CoordinatorSession& session : clusters_.sessions()) {
-      const std::uint32_t cluster_id = session.cluster_id();
-      if (resource.agent->has_commits(cluster_id)) state.clusters_with_commits.insert(cluster_id);
-    }
-  }
+  resource.role.identify(state.identity);
 
   Found found;
   auto errors = std::exchange(state.branch_errors, {});
@@ -232,9 +206,9 @@ void Recovery::scan(const Resource& resource, State& state) {
     state.branch_errors.insert(errors.extract(id.name()));  // keeps only the errors of listed branches
 
     // Scan again when a young branch reaches the minimum age. It may be left by a process that has just died,
-    // perhaps this one before it was restarted. An agent exists for such branches, and always returns.
-    const bool awaits_young_branches = resource.agent != nullptr ? !is_foreign_row : state.startup_scans > 0;
-    if (awaits_young_branches && age < runtime_.options().recovery_age) {
+    // perhaps this one before it was restarted.
+    const bool is_young = age < runtime_.options().recovery_age;
+    if (is_young && resource.role.awaits_young_branch(is_foreign_row, state.startup_scans > 0)) {
       state.delay = std::min(state.delay, runtime_.options().recovery_age - age);
     }
   }
@@ -242,7 +216,7 @@ void Recovery::scan(const Resource& resource, State& state) {
   const std::exception_ptr outbox_error = store != nullptr ? read_outbox(*store, state) : nullptr;
   const Consents consents = reconcile(resource, state, found, /*is_scan=*/true);
   if (store == nullptr) return;
-  if (resource.agent != nullptr && consents.empty()) return;  // The database may be another one.
+  if (consents.empty() && !resource.role.owns_database()) return;  // The database may be another one.
 
   // Expire only the rows of the clusters that have consented. Those of any other may be the only evidence of
   // its commits, should it have to be restored.
@@ -255,21 +229,6 @@ void Recovery::scan(const Resource& resource, State& state) {
   state.has_expiry_backlog |= store->remove_expired_inbox_rows();
 
   if (outbox_error) std::rethrow_exception(outbox_error);
-}
-
-std::int64_t Recovery::read_table_id(const Resource& resource, const State& state) {
-  record::store* const store = resource.db.records();
-  if (store == nullptr) return 0;
-  if (resource.has_actions) return store->table_id();
-  if (!state.wants_table_id && !store->table_exists()) return 0;
-
-  // A service without actions may lack the privilege to read it. Without an agent, it needs no ID.
-  try {
-    const std::int64_t id = store->table_id();
-    return state.wants_table_id ? id : std::max<std::int64_t>(id, 0);
-  } catch (const std::exception&) {
-    return 0;
-  }
 }
 
 bool Recovery::reconcile_orphans(const Resource& resource, State& state,
@@ -309,8 +268,8 @@ bool Recovery::remove_expired(CoordinatorSession& session, const record::store::
     reconcile_share(session, resource, state, share, /*is_scan=*/false);
     return share.may_delete_rows ? std::optional(std::move(share.expired)) : std::nullopt;
   };
-  const bool releases_steps = resource.has_actions || resource.agent != nullptr;
-  return resource.db.records()->remove_expired(scope, releases_steps ? finished_sagas : nullptr);
+  return resource.db.records()->remove_expired(scope,
+                                               resource.role.expires_step_rows() ? finished_sagas : nullptr);
 }
 
 Recovery::Consents Recovery::reconcile(const Resource& resource, State& state, const Found& found,
@@ -339,7 +298,7 @@ Recovery::Consents Recovery::reconcile(const Resource& resource, State& state, c
   Consents consents;
   for (const auto& [session, share] : shares) {
     if (share.may_delete_rows) consents[session] = {session->cluster_id(), share.finished_before};
-    if (share.wants_table_id && !std::exchange(state.wants_table_id, true)) {
+    if (share.wants_table_id && !std::exchange(state.identity.is_requested, true)) {
       state.delay = std::min(state.delay, follow_up_delay);
     }
     state.found += share.found;
@@ -360,17 +319,13 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
   request.resource = resource.name;
   request.process = options.process;
   request.error = state.scan_error.substr(0, max_reported_error_bytes);
-  request.write_error = reported_text(resource.agent != nullptr ? resource.agent->condition().write_error
-                                                                : resource.db.write_error());
-  if (resource.agent != nullptr) {
-    request.__set_is_agent(true);
-    request.__set_lacks_commits(!state.clusters_with_commits.contains(session.cluster_id()));
-    if (const auto binlog = resource.agent->binlog_report(); binlog && is_scan) request.__set_binlog(*binlog);
-  }
-  request.table_id = is_scan ? state.table_id : 0;
+  request.table_id = is_scan ? state.identity.table_id : 0;
   request.min_age_ms = is_scan ? options.recovery_age.count() : 0;
   request.interval_ms = options.recovery_interval.count();
   if (state.outbox) request.outbox = outbox_report(*state.outbox);
+  resource.role.describe(request, session.cluster_id(), is_scan);
+  request.write_error = reported_text(request.write_error);
+
   const auto call = [&](rpc::Client client, auto done) {
     client.reconcile(request, options.call_timeout, std::move(done));
   };
@@ -389,9 +344,8 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
 
     const auto response = session.request_idempotent<wire::ReconcileResponse>(
         call, runtime_.clock().now() + options.call_timeout, resource.removal.get_token());
-    const auto notify_agent = [&] {
-      if (resource.agent == nullptr || !is_scan) return;
-      resource.agent->on_scan(session.cluster_id(), request.table_id, response);
+    const auto notify_role = [&] {
+      if (is_scan) resource.role.on_scan(session.cluster_id(), request.table_id, response);
     };
 
     const bool is_accepted = response && !response->wrong_database;
@@ -403,7 +357,7 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
     if (!is_accepted || response->resolutions.size() != request.branches.size()) {
       if (!response) log_reconcile_rejection(runtime_, resource.name, response.error().server_error());
       ++share.found;
-      notify_agent();
+      notify_role();
       break;
     }
 
@@ -412,7 +366,7 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
       if (is_scan && resolution.verdict != wire::Verdict::wrong_cluster) ++share.found;
       apply_resolution(resource, share, request.branches[i].name, resolution);
     }
-    if (!request.has_more) notify_agent();  // Last, because it may wait for a table lock.
+    if (!request.has_more) notify_role();  // Last, because it may wait for a table lock.
   }
 }
 

@@ -2,8 +2,6 @@
 // While a coordinator is reachable, recovery alone finishes every branch; the other paths are only faster.
 #pragma once
 
-#include <set>
-
 #include "participant-sdk/cpp/branch/phase_two.h"
 
 namespace vow::sdk {
@@ -26,9 +24,7 @@ class Recovery {
   // The state that one scan of a resource passes to the next.
   struct State {
     std::string scan_error;
-    std::int64_t table_id = 0;
-    bool wants_table_id = false;                    // a leader has asked for it
-    std::set<std::uint32_t> clusters_with_commits;  // only for an agent
+    ResourceRole::Identity identity;
     std::optional<record::store::outbox_summary> outbox;
     std::map<std::string, std::string> branch_errors;  // by name
     std::size_t found = 0;                             // see scan_all()
@@ -55,11 +51,7 @@ class Recovery {
   // Reconciles the unclaimed branches of this process, scans the resource, and sets `state.delay`.
   void run_round(const Resource& resource, State& state);
   void try_scan(const Resource& resource, State& state);
-  // Returns false if the resource was not scanned.
-  [[nodiscard]] bool try_agent_scan(const Resource& resource, State& state);
   void scan(const Resource& resource, State& state);
-  // Returns the table ID for the scan of a service.
-  [[nodiscard]] static std::int64_t read_table_id(const Resource& resource, const State& state);
   // Reconciles the listed branches that have reached the minimum age. Returns whether there are any.
   // `finished_earlier` is the count of this process's finished branches before the listing.
   [[nodiscard]] bool reconcile_orphans(const Resource& resource, State& state,

@@ -52,7 +52,7 @@ Target Target::of_key(std::string_view key) {
   return {.cluster_id = cluster_id, .home = !cluster_id};
 }
 
-Clusters::Clusters(Runtime& runtime, const OnCommands& on_commands) : runtime_(runtime) {
+Clusters::Clusters(Runtime& runtime, SessionKind kind, const OnCommands& on_commands) : runtime_(runtime) {
   std::vector<CoordinatorSession::Options> clusters = parse_clusters(runtime.options().endpoints);
   // A home taken from the first response could differ between clients, and both homes would grant the same
   // lock.
@@ -64,6 +64,7 @@ Clusters::Clusters(Runtime& runtime, const OnCommands& on_commands) : runtime_(r
   }
 
   for (CoordinatorSession::Options& cluster : clusters) {
+    cluster.kind = kind;
     if (clusters.size() == 1) {
       cluster.cluster_id = runtime.options().cluster_id;
     } else {

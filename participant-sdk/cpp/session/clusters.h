@@ -31,7 +31,7 @@ class Clusters {
   // Called on the thread of `session`; see CoordinatorSession::OnCommands.
   using OnCommands = std::function<bool(CoordinatorSession& session, std::vector<wire::Command> commands)>;
   // Throws misuse if client_options::endpoints is invalid, or lists several clusters without the home's id.
-  Clusters(Runtime& runtime, const OnCommands& on_commands);
+  Clusters(Runtime& runtime, SessionKind kind, const OnCommands& on_commands);
 
   [[nodiscard]] std::deque<CoordinatorSession>& sessions() { return sessions_; }
   [[nodiscard]] bool has_several() const { return sessions_.size() > 1; }

@@ -414,8 +414,10 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
 
   wire::OpenSessionRequest request;
   request.process = options_.process;
-  if (options_.is_agent) request.__set_is_agent(true);
-  if (options_.is_agent) request.__set_superseded_incarnations({superseded_.begin(), superseded_.end()});
+  if (cluster_.kind == SessionKind::agent) {
+    request.__set_is_agent(true);
+    request.__set_superseded_incarnations({superseded_.begin(), superseded_.end()});
+  }
   if (known_epoch_) request.__set_known_epoch(*known_epoch_);
   {
     const std::lock_guard lock(mutex_);
@@ -568,7 +570,7 @@ void CoordinatorSession::end_session(Connection& connection) {
 
   // An agent's old session stays until close_replaced_sessions(), because the votes of stateless participants
   // fail while a resource has no instance.
-  if (options_.is_agent) {
+  if (cluster_.kind == SessionKind::agent) {
     const std::lock_guard lock(mutex_);
     if (reopen_ && !stopping_ && connection_.get() == &connection) {
       leader_hint_ = connection.address;

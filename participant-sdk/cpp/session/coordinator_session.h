@@ -42,6 +42,10 @@ inline constexpr std::size_t max_outcome_queries = 1'000;
 // that an outage does not occupy the application's threads. A request that may already have taken effect waits.
 enum class OnOutage : std::uint8_t { wait, fail };
 
+// The kind of session that a client opens (docs/protocol.md, "Dead processes"). The leader sends an agent only the
+// commits and rollbacks of prepared branches.
+enum class SessionKind : std::uint8_t { service, agent };
+
 // Must not be destroyed on the I/O thread, since callbacks that run there may hold a plain pointer.
 struct Connection {
   Connection(net::EventLoop& io_loop, const rpc::ChannelOptions& options, LeaderMonitor::Options monitoring,
@@ -77,6 +81,7 @@ class CoordinatorSession {
     std::string name{};  // empty unless the endpoints name their clusters
     std::vector<std::string> endpoints{};
     std::uint32_t cluster_id = 0;  // 0 pins the cluster of the first session
+    SessionKind kind = SessionKind::service;
     // If set, called before a cluster is pinned. Returns the error that rejects the cluster, or an empty
     // string.
     std::function<std::string(std::uint32_t cluster_id, std::uint32_t home_id)> admit{};

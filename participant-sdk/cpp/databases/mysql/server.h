@@ -48,7 +48,6 @@ class Server final : public database {
                                    const std::vector<std::int64_t>& prepared_sessions) override;
   void interrupt(std::int64_t session) override;
   [[nodiscard]] std::vector<finding> diagnose() override;
-  [[nodiscard]] std::shared_ptr<sql::Outbox> open_outbox(const std::stop_token& stop) override;
 
   // The remaining methods are internal to the adapter.
 

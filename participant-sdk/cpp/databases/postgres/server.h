@@ -51,7 +51,6 @@ class Server final : public database {
   void interrupt(std::int64_t session) override;
   [[nodiscard]] std::vector<finding> startup_warnings() const override { return startup_warnings_; }
   [[nodiscard]] std::vector<finding> diagnose() override;
-  [[nodiscard]] std::shared_ptr<sql::Outbox> open_outbox(const std::stop_token& stop) override;
 
   // The remaining methods are internal to the adapter.
 

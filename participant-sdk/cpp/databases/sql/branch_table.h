@@ -2,7 +2,6 @@
 // branches, and the scans of the outbox and the inbox.
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <functional>
 #include <map>
@@ -101,24 +100,12 @@ class Store : public record::store {
   // Handles a branch that phase two did not find. Throws unless it durably has the requested outcome.
   void confirm_missing(const preparation& id, bool is_commit, const RunFunction& run_replicated);
 
-  // The remaining functions are for an agent; see agent_rows.cc.
+  // Returns an expression for the scope of a marker in a cluster. If it yields null, the probe fails.
+  using ProbeScope = std::function<std::string(std::uint32_t cluster_id)>;
+  // Replaces the scope in the probes of confirm_missing(). Must precede all concurrent use.
+  void set_probe_scope(ProbeScope scope) { probe_scope_ = std::move(scope); }
+  [[nodiscard]] const Dialect& syntax() const { return dialect_; }
 
-  // Makes probes fail in a database that has another table ID.
-  void require_table_id(std::int64_t id) { required_table_id_ = id; }
-  // Calls `use` with one of the adapter's connections.
-  void inspect(const std::function<void(const RunFunction& run)>& use) {
-    with_table("checking the server", use);
-  }
-  // Inserts the resource's row into vow_resource, unless it exists. Throws if the database has another table ID.
-  void register_resource(std::uint32_t cluster_id, std::int64_t id);
-  // Commits a change to the row of the table ID. Returns false if the database has another ID, or none.
-  [[nodiscard]] bool update_table_id_row(std::int64_t id);
-  // Returns true if vow_xa shows a recent commit of this resource in the cluster. Throws if the table is missing.
-  [[nodiscard]] bool has_commits(std::uint32_t cluster_id);
-  // Returns true if vow_xa shows a commit of the branch, which only a probe can prove. Throws as above.
-  [[nodiscard]] bool has_marker(const preparation& id);
-
- protected:
   // with_table() calls `use` outside a transaction, possibly more than once. A missing table is a no-op.
   using TableUse = std::function<void(const RunFunction& run)>;
   virtual void with_table(const std::string& operation, const TableUse& use) = 0;
@@ -145,9 +132,6 @@ class Store : public record::store {
   // limit, InnoDB would wait for the next row, which may be prepared.
   [[nodiscard]] static std::int64_t count_batch(const RunFunction& run, const std::string& name,
                                                 const std::string& condition);
-  // Returns a query that yields the resource's scope only in the database with this table ID.
-  [[nodiscard]] std::string scope_query(std::uint32_t cluster_id, std::int64_t id);
-  [[nodiscard]] bool has_marker_where(const std::string& condition);
   [[nodiscard]] std::int64_t now_ms(const RunFunction& run) const;
   // Returns the time before which rows have expired.
   [[nodiscard]] std::int64_t cutoff(const RunFunction& run, const expiry_scope& scope) const;
@@ -158,7 +142,7 @@ class Store : public record::store {
   const Dialect& dialect_;
   const std::chrono::milliseconds retention_;
   std::string resource_;
-  std::atomic<std::int64_t> required_table_id_ = 0;
+  ProbeScope probe_scope_;   // may be null
   std::mutex tables_mutex_;  // guards tables_
   std::map<std::string_view, std::string> tables_;
   std::mutex expiry_mutex_;                                // held during remove_expired()

@@ -79,12 +79,8 @@ std::string Store::insert_marker_sql(const preparation& id, std::string_view non
 void Store::confirm_missing(const preparation& id, bool is_commit, const RunFunction& run_replicated) {
   if (is_below_expiry_bound(id)) return;
 
-  // An agent checks the table ID in the probe's own statement. If its address has begun to lead to another
-  // database, the probe then fails, instead of confirming a rollback there.
   std::string key = marker_key(resource_, id);
-  if (const std::int64_t required = required_table_id_) {
-    key.replace(0, key.find(','), fmt::format("({})", scope_query(xid_of(id).cluster_id, required)));
-  }
+  if (probe_scope_) key.replace(0, key.find(','), probe_scope_(xid_of(id).cluster_id));
 
   // Update the marker instead of reading it, because a failover could lose a marker that only the primary has
   // (proof by update, docs/internals/participant-sql.md). The probe waits for a marker that is still prepared. If there

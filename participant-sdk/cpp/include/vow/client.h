@@ -119,9 +119,6 @@ struct VOW_EXPORT client_options {
   /// Set only by vow::testing. Creates the probe through which a test controls the client.
   /// @private
   std::function<std::shared_ptr<sdk::Probe>(const std::string& process)> probe{};
-  /// Set only by `vow agent`, whose sessions receive only the commits and rollbacks of prepared branches.
-  /// @private
-  bool is_agent = false;
 
   /// Returns the options that a client constructed from these would use; see `endpoints`.
   [[nodiscard]] client_options resolved() const;
@@ -367,8 +364,15 @@ class VOW_EXPORT client {
 
   /// @private
   [[nodiscard]] const std::shared_ptr<sdk::ClientCore>& core() const { return core_; }
+  /// @private
+  [[nodiscard]] static client from_core(std::shared_ptr<sdk::ClientCore> core) {
+    return {FromCore(), std::move(core)};
+  }
 
  private:
+  struct FromCore {};
+  client(FromCore, std::shared_ptr<sdk::ClientCore> core) : core_(std::move(core)) {}
+
   template <class Body>
   static std::function<std::string(tx&)> returning_string(Body body) {
     return [body = std::move(body)](tx& txn) mutable -> std::string {

@@ -18,10 +18,6 @@
 
 namespace vow {
 
-namespace sql {
-class Outbox;
-}
-
 /// Parameters of database::begin().
 struct begin_request {
   preparation id;                                  ///< ID of the new branch.
@@ -113,12 +109,6 @@ class VOW_EXPORT database {
   [[nodiscard]] virtual std::vector<finding> startup_warnings() const { return {}; }
   /// Returns the findings that doctor() reports for this database.
   [[nodiscard]] virtual std::vector<finding> diagnose() { return {}; }
-
-  /// @private
-  /// Opens a connection for a relay, whose waits `stop` ends. Returns null if the adapter has no outbox.
-  [[nodiscard]] virtual std::shared_ptr<sql::Outbox> open_outbox(const std::stop_token& /*stop*/) {
-    return nullptr;
-  }
 };
 
 }  // namespace vow

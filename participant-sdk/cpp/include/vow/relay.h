@@ -1,6 +1,6 @@
 /// @file
 /// The relay, which delivers the messages of resource::publish() to sinks. `vow agent` runs it for PostgreSQL,
-/// MySQL and MariaDB. A service that uses SQLite runs it in its own process:
+/// MySQL and MariaDB. A service that uses SQLite links `Vow::relay`, and runs it in its own process:
 ///
 /// @code
 /// vow::relay relay(orders, {{.topics = "order-*", .sink = vow::make_sink("mailer", send_mail)}});

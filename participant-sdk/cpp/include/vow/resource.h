@@ -30,6 +30,7 @@ class tx;
 namespace sdk {
 class Actions;
 class ClientCore;
+class ResourceRole;
 enum class StepMode : std::uint8_t;
 class Transaction;
 }  // namespace sdk
@@ -184,6 +185,7 @@ class VOW_EXPORT resource {
   std::once_flag first_action_;
   std::shared_ptr<sdk::Actions> actions_;
   std::atomic<bool> has_actions_{false};
+  std::unique_ptr<sdk::ResourceRole> role_;
 };
 
 /// A resource that exposes its driver's native `Handle`: pqxx::dbtransaction&, MYSQL* or sqlite3*.

@@ -1,4 +1,6 @@
 // Implementation of vow::database for SQLite.
+#include "participant-sdk/cpp/databases/sqlite/adapter/open.h"
+
 #include <utility>
 
 #include "participant-sdk/cpp/databases/sqlite/adapter/barrier_store.h"
@@ -6,7 +8,6 @@
 #include "participant-sdk/cpp/databases/sqlite/errors.h"
 #include "participant-sdk/cpp/databases/sqlite/xa/phase_two.h"
 #include "participant-sdk/cpp/databases/sqlite/xa/xa_branch.h"
-#include "relay/outbox/adapters.h"
 
 #include "vow/database.h"
 
@@ -44,9 +45,8 @@ class Participant final : public vow::database {
   }
   record::store* records() override { return &records_; }
   std::vector<finding> diagnose() override { return check(database_); }
-  std::shared_ptr<sql::Outbox> open_outbox(const std::stop_token& stop) override {
-    return make_outbox(database_, stop);
-  }
+
+  [[nodiscard]] sqlite::Database& engine() { return database_; }
 
  private:
   sqlite::Database database_;
@@ -58,6 +58,11 @@ class Participant final : public vow::database {
 std::unique_ptr<vow::database> open(const functions& library, std::string path, options opts) {
   bind_library(library);
   return std::make_unique<Participant>(std::move(path), std::move(opts));
+}
+
+Database* database_of(vow::database& adapter) {
+  auto* const participant = dynamic_cast<Participant*>(&adapter);
+  return participant != nullptr ? &participant->engine() : nullptr;
 }
 
 void throw_error(const sqlite3* conn, int result, const std::string& message,
