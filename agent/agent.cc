@@ -14,8 +14,7 @@
 #include "common/process/certificate_watcher.h"
 #include "common/process/log.h"
 #include "database-tools/participant_database.h"
-
-#include "vow/relay.h"
+#include "relay/relay.h"
 
 namespace vow::agent {
 namespace {
@@ -81,7 +80,7 @@ struct Agent::Parts {
   client owner;
   std::map<std::string, std::unique_ptr<ServedDatabase>> served;  // by resource
   // Destroyed before `served`, so that a database that does not respond cannot delay the release of the locks.
-  std::map<std::string, std::unique_ptr<relay>> relays;
+  std::map<std::string, std::unique_ptr<sdk::Relay>> relays;
   std::optional<Monitor> monitor;
 };
 
@@ -93,16 +92,19 @@ Agent::Agent(const AgentConfig& settings, client_options options) {
   client& owner = parts_->owner;
 
   for (const auto& [resource_name, url] : settings.databases) {
+    sdk::Relay::Options relay_options;
     if (const auto serving = settings.served.find(resource_name); serving != settings.served.end()) {
-      parts_->served[resource_name] =
-          std::make_unique<ServedDatabase>(owner, resource_name, url, serving->second);
+      auto served = std::make_unique<ServedDatabase>(owner, resource_name, url, serving->second);
+      relay_options.is_accepted = std::bind_front(&ServedDatabase::is_served_in, served.get());
+      parts_->served[resource_name] = std::move(served);
     }
     if (settings.routes.empty()) continue;
 
     server::log(server::LogLevel::info,
                 fmt::format("relaying the messages of {} from {}", resource_name, url.redacted));
-    parts_->relays[resource_name] = std::make_unique<relay>(
-        owner, resource_name, outbox_adapter(url), make_routes(settings, parts_->named_services, owner));
+    parts_->relays[resource_name] =
+        std::make_unique<sdk::Relay>(owner.core(), resource_name, outbox_adapter(url),
+                                     make_routes(settings, parts_->named_services, owner), relay_options);
   }
 
   if (!settings.listen.is_set()) return;

@@ -14,8 +14,7 @@
 #include "common/process/named_service.h"
 #include "common/process/setting_values.h"
 #include "common/types/saga_limits.h"
-
-#include "vow/relay.h"
+#include "relay/relay.h"
 
 namespace vow::agent {
 namespace {
@@ -271,7 +270,7 @@ class AgentConfigReader {
     std::vector<std::string> patterns;
     for (const std::string_view part : split_at(table.fields.at("topics").value, ',')) {
       const std::string& pattern = patterns.emplace_back(trim_blanks(part));
-      if (!check_topic_pattern(pattern).empty())
+      if (!sdk::check_topic_pattern(pattern).empty())
         add_invalid(table, "topics", "expected a topic, or a prefix followed by *");
 
       // A second route for a topic may look like a fan-out, but would receive nothing.

@@ -24,7 +24,7 @@ vow_library(cli
     format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc
     recovery/old_history.cc recovery/plan.cc recovery/plan_output.cc
   PRECOMPILED services
-  DEPENDS agent calls certificates config database_tools history http json rpc_client server service_types txn
+  DEPENDS agent calls certificates config database_tools history http json relay rpc_client server service_types txn
   LINKS CLI11::CLI11 CURL::libcurl Poco::JSON Poco::Net Poco::Foundation Threads::Threads)
 if(VOW_BUILD_TESTS AND VOW_OPTIMIZED AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(vow_cli PRIVATE -O1 -Wno-maybe-uninitialized) # saves 40% of the compile time; nothing here is hot

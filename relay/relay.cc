@@ -1,19 +1,8 @@
-// The life cycle of a relay (docs/internals/relay.md):
-//
-//                tables exist                 lock granted, token raised
-//    connecting ──────────────▶ standing by ─────────────────────────────▶ active
-//        ▲                           │                                       │
-//        └───────────────────────────┴───────────────────────────────────────┘
-//              the database fails, the lock is lost, or there is a successor
-#include "vow/relay.h"
+#include "relay/relay.h"
 
 #include <algorithm>
-#include <deque>
 #include <exception>
-#include <mutex>
-#include <optional>
 #include <set>
-#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
@@ -23,7 +12,6 @@
 #include "participant-sdk/cpp/messages/validation.h"
 #include "participant-sdk/cpp/support/errors.h"
 #include "relay/outbox/adapters.h"
-#include "relay/sink_worker.h"
 
 #include "vow/client.h"
 #include "vow/database.h"
@@ -33,7 +21,7 @@ namespace vow {
 namespace sdk {
 namespace {
 
-constexpr std::chrono::milliseconds relay_table_interval{250};
+constexpr std::chrono::milliseconds relay_wait_interval{250};
 constexpr std::chrono::seconds relay_check_interval{1};
 constexpr std::chrono::milliseconds max_relay_restart_delay{2'000};
 // A standby checks its database after each wait for the lock. Each new wait writes to the cluster's log.
@@ -97,57 +85,18 @@ class FunctionSink final : public sink {
 
 }  // namespace
 
-// Thread-safe.
-class Relay {
- public:
-  // `is_served` is true if a resource of this process has attached the database.
-  Relay(std::shared_ptr<ClientCore> core, std::string resource_name, std::shared_ptr<database> db,
-        bool is_served, const std::vector<route>& routes);
-  ~Relay();
-  Relay(const Relay&) = delete;
-  Relay& operator=(const Relay&) = delete;
-
-  [[nodiscard]] relay_status status() const;
-  [[nodiscard]] bool is_owner_process() const { return core_->is_owner_process(); }
-
- private:
-  void add_destination(const std::vector<route>& routes, const std::shared_ptr<sink>& target);
-  void run(const std::stop_token& stop);
-  [[nodiscard]] std::shared_ptr<sql::Outbox> connect(const std::stop_token& stop);
-  [[nodiscard]] bool await_usable_outbox(const std::stop_token& stop);
-  [[nodiscard]] std::optional<vow::lock> await_lock(const std::stop_token& stop);
-  void serve(vow::lock& held, const std::stop_token& stop);
-  void run_in_term(std::stop_source& term, const std::function<void()>& task);
-
-  void set_error(const std::exception& cause);
-  void clear_error();
-  void log(log_level level, const std::string& text) const {
-    core_->log(level, fmt::format("relay of {}: {}", resource_, text));
-  }
-
-  const std::shared_ptr<ClientCore> core_;
-  const std::string resource_;
-  const std::string lock_name_ = "relay/" + resource_;
-  const std::shared_ptr<database> database_;
-  const bool is_served_;
-  std::deque<Destination> destinations_;
-  std::atomic<bool> is_active_{false};
-
-  mutable std::mutex mutex_;
-  std::string error_;  // guarded by mutex_
-
-  // Only the relay's thread uses the next two members.
-  std::uint32_t restarts_ = 0;
-  bool has_logged_tables_ = false;
-  std::jthread thread_;
-};
+std::string check_topic_pattern(std::string pattern) {
+  // A prefix is valid if a topic can begin with it.
+  if (pattern.ends_with('*')) pattern.back() = '_';
+  return check_topic(pattern);
+}
 
 Relay::Relay(std::shared_ptr<ClientCore> core, std::string resource_name, std::shared_ptr<database> db,
-             bool is_served, const std::vector<route>& routes)
+             const std::vector<route>& routes, Options options)
     : core_(std::move(core)),
       resource_(std::move(resource_name)),
       database_(std::move(db)),
-      is_served_(is_served) {
+      options_(std::move(options)) {
   core_->throw_if_forked();
   validate_routes(routes);
   if (resource_.empty() || resource_.size() > 64 || !database_) {
@@ -159,14 +108,14 @@ Relay::Relay(std::shared_ptr<ClientCore> core, std::string resource_name, std::s
   const auto matches_all = [](const route& item) { return item.topics == "*"; };
   if (std::ranges::none_of(routes, matches_all)) add_destination(routes, nullptr);
 
-  if (!is_served_) database_->attach(resource_, [] {});
+  if (!options_.is_attached) database_->attach(resource_, [] {});
   thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
 }
 
 Relay::~Relay() {
   thread_.request_stop();
   thread_.join();
-  if (!is_served_) database_->detach();
+  if (!options_.is_attached) database_->detach();
 }
 
 void Relay::add_destination(const std::vector<route>& routes, const std::shared_ptr<sink>& target) {
@@ -208,16 +157,27 @@ std::shared_ptr<sql::Outbox> Relay::connect(const std::stop_token& stop) {
 bool Relay::await_usable_outbox(const std::stop_token& stop) {
   const std::shared_ptr<sql::Outbox> outbox = connect(stop);
   while (!outbox->has_tables()) {
-    clear_error();
-    if (!std::exchange(has_logged_tables_, true)) {
-      log(log_level::info,
-          "waiting for the tables vow_outbox and vow_fence, which a service creates for its first message");
-    }
-    if (!core_->sleep_for(relay_table_interval, stop)) return false;
+    if (!wait_for("the tables vow_outbox and vow_fence, which a service creates for its first message", stop))
+      return false;
+  }
+
+  // Check the binding first. In another cluster's database, the remedies of all other errors would do harm.
+  cluster_id_ = admission_.await_cluster_id(stop);
+  admission_.check(*outbox, cluster_id_);
+  while (!is_accepted()) {
+    if (!wait_for("the cluster to accept the database", stop)) return false;
+    admission_.check(*outbox, cluster_id_);
   }
 
   outbox->require_usable(lock_name_);
   return true;
+}
+
+bool Relay::wait_for(std::string_view condition, const std::stop_token& stop) {
+  clear_error();
+  if (std::exchange(awaited_, condition) != condition)
+    log(log_level::info, fmt::format("waiting for {}", condition));
+  return core_->sleep_for(relay_wait_interval, stop);
 }
 
 // Returns nullopt if another relay keeps the lock.
@@ -239,9 +199,18 @@ void Relay::serve(vow::lock& held, const std::stop_token& stop) {
   std::stop_source ending;
   const std::stop_callback on_stop(stop, [&] { ending.request_stop(); });
   const std::stop_callback on_loss(held.lost(), [&] { ending.request_stop(); });
-  const RelayTerm term{*core_, held, {core_->clusters().home()->cluster_id(), resource_}, ending.get_token()};
+  const RelayTerm term{*core_, held, {cluster_id_, resource_}, ending.get_token()};
 
+  // Check again, because a standby has waited long for the lock, and this connection may lead to another database.
+  // Bind before the token is raised, so that a relay that loses the race for the binding disturbs no other.
   const std::shared_ptr<sql::Outbox> outbox = connect(term.stop);
+  const bool is_bound = admission_.check(*outbox, cluster_id_);
+  if (!is_accepted()) return;
+  if (!is_bound) {
+    outbox->binding().bind_first(cluster_id_);
+    log(log_level::info, fmt::format("has bound the outbox to cluster {}", cluster_id_));
+  }
+
   const sql::OutboxClaim claim = outbox->claim(lock_name_, held.token());
   clear_error();
   log(log_level::info, fmt::format("active, with the token {}", claim.token));
@@ -269,7 +238,8 @@ void Relay::serve(vow::lock& held, const std::stop_token& stop) {
 
   // Watch the database here, because all workers may be waiting for their sinks.
   run_in_term(ending, [&] {
-    while (core_->sleep_for(relay_check_interval, term.stop)) {
+    while (core_->sleep_for(relay_check_interval, term.stop) && is_accepted()) {
+      admission_.check(*outbox, cluster_id_);
       outbox->check();
       restarts_ = 0;
     }
@@ -324,25 +294,19 @@ relay_status Relay::status() const {
 
 }  // namespace sdk
 
-std::string check_topic_pattern(std::string pattern) {
-  // A prefix is valid if a topic can begin with it.
-  if (pattern.ends_with('*')) pattern.back() = '_';
-  return sdk::check_topic(pattern);
-}
-
 std::shared_ptr<sink> make_sink(std::string name, std::function<void(const message&)> deliver) {
   return std::make_shared<sdk::FunctionSink>(std::move(name), std::move(deliver));
 }
 
 // NOLINTBEGIN(performance-unnecessary-value-param): callers pass temporaries
 relay::relay(resource& source, std::vector<route> routes)
-    : impl_(std::make_unique<sdk::Relay>(source.core_, source.name(), source.database_, /*is_served=*/true,
-                                         routes)) {}
+    : impl_(std::make_unique<sdk::Relay>(source.core_, source.name(), source.database_, routes,
+                                         sdk::Relay::Options{.is_attached = true})) {}
 
 relay::relay(client& owner, std::string resource_name, std::unique_ptr<database> db,
              std::vector<route> routes)
-    : impl_(std::make_unique<sdk::Relay>(owner.core(), std::move(resource_name), std::move(db),
-                                         /*is_served=*/false, routes)) {}
+    : impl_(std::make_unique<sdk::Relay>(owner.core(), std::move(resource_name), std::move(db), routes,
+                                         sdk::Relay::Options())) {}
 // NOLINTEND(performance-unnecessary-value-param)
 
 // A forked child has none of the threads, and must not close its parent's connections.

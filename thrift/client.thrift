@@ -781,6 +781,11 @@ struct ReconcileRequest {
   13: optional bool lacks_commits,
   /** Set in the scans of an agent that has looked for such tools, even if it has found none. */
   14: optional BinlogReport binlog,
+  /**
+   * Set if the process runs a relay for the resource. Unless it is empty, it describes another cluster's claim to the
+   * outbox. Truncated to 500 bytes.
+   */
+  15: optional string outbox_conflict,
 }
 
 /** Operation that a participant must perform on a branch that it has found. Clients treat unknown values as `keep`. */

@@ -6,6 +6,7 @@
 
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
+#include "relay/outbox/binding.h"
 
 namespace vow::agent {
 namespace {
@@ -62,6 +63,19 @@ void AgentTables::register_resource(std::uint32_t cluster_id, std::int64_t id) {
     }
   });
   if (!is_registered) throw std::runtime_error("vow_resource is missing, or vow_branch has been replaced");
+}
+
+// Each new data directory makes a new development cluster, while a developer's databases stay. But the URL may
+// also be that of production, whose binding must survive.
+void AgentTables::bind_outbox_for_development(std::uint32_t cluster_id) {
+  store_.with_table("binding the outbox", [&](const sql::RunFunction& run) {
+    const sql::BindingRows rows(run, run, std::string(store_.syntax().now));
+    const sql::OutboxBinding binding = rows.read();
+
+    const bool is_own = binding.cluster_id == cluster_id;
+    const bool is_free = binding.cluster_id == 0 || binding.is_development;
+    if (is_own ? !binding.is_development : is_free) rows.bind(cluster_id, /*is_development=*/true);
+  });
 }
 
 // Changes a column without an index, so that PostgreSQL can reclaim the old versions without a vacuum.

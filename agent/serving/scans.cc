@@ -83,6 +83,7 @@ void ServedDatabase::on_scan(std::uint32_t cluster_id, std::int64_t table_id,
 void ServedDatabase::register_in(std::uint32_t cluster_id, std::int64_t table_id) {
   try {
     tables_.register_resource(cluster_id, table_id);
+    if (is_development_ && !is_served_in(cluster_id)) tables_.bind_outbox_for_development(cluster_id);
   } catch (const std::exception& cause) {
     const std::string problem = sdk::without_retry_advice(cause);
     if (is_served_in(cluster_id)) {

@@ -16,6 +16,7 @@ ServedDatabase::ServedDatabase(client& owner, std::string resource_name, const D
     : core_(owner.core()),
       name_(std::move(resource_name)),
       url_(url.redacted),
+      is_development_(options.is_development),
       server_(url.kind == DatabaseUrl::Kind::mysql ? mysql_database(url, options)
                                                    : postgres_database(url, options)),
       monitor_(*core_, name_, url, options, server_, tables_) {

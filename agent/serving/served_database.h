@@ -92,6 +92,7 @@ class ServedDatabase final : public sdk::ResourceRole {
   const std::shared_ptr<sdk::ClientCore> core_;
   const std::string name_;
   const std::string url_;  // without the password
+  const bool is_development_;
   const ServerAccess server_;
   AgentTables tables_{dynamic_cast<sql::Store&>(*server_.adapter->records()), name_};
   DatabaseMonitor monitor_;

@@ -1,10 +1,11 @@
-// vow outbox list|drop
+// vow outbox list|drop|bind
 #include <algorithm>
 #include <memory>
 #include <optional>
 
 #include <fmt/format.h>
 
+#include "cli/client/routing.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/databases/database_flags.h"
@@ -13,6 +14,7 @@
 #include "common/base/strings.h"
 #include "common/types/outbox_error.h"
 #include "database-tools/participant_database.h"
+#include "relay/outbox/binding.h"
 
 namespace vow::cli {
 namespace {
@@ -40,6 +42,7 @@ struct OutboxContents {
   std::int64_t total = 0;
   std::int64_t blocked = 0;
   std::int64_t oldest_ms = 0;
+  sql::OutboxBinding binding{};
   std::vector<OutboxEntry> entries{};  // the blocked ones first
 };
 
@@ -72,6 +75,25 @@ std::vector<OutboxEntry> read_outbox_rows(ParticipantDatabase& target, const std
   return entries;
 }
 
+sql::BindingRows binding_rows(ParticipantDatabase& target) {
+  const auto query = [&target](const std::string& statement) { return target.query(statement); };
+  const auto execute = [&target](const std::string& statement) {
+    target.execute(statement);
+    return sql::query_result();
+  };
+  return {query, execute, std::to_string(now_ms())};
+}
+
+// A user who may only inspect the messages need not have access to vow_fence.
+sql::OutboxBinding read_binding_if_permitted(ParticipantDatabase& target) {
+  try {
+    return binding_rows(target).read();
+  } catch (const sql::failure& cause) {
+    if (!cause.info().sqlstate.starts_with("42")) throw;
+    return {};
+  }
+}
+
 OutboxContents read_outbox(ParticipantDatabase& target, std::size_t limit) {
   const sql::query_result summary =
       target.query("select count(*), count(error), min(created_at) from vow_outbox limit 1");
@@ -81,7 +103,8 @@ OutboxContents read_outbox(ParticipantDatabase& target, std::size_t limit) {
   OutboxContents contents{.has_table = true,
                           .total = sql::number(fields.at(0)),
                           .blocked = sql::number(fields.at(1)),
-                          .oldest_ms = age_of_row(fields.at(2))};
+                          .oldest_ms = age_of_row(fields.at(2)),
+                          .binding = read_binding_if_permitted(target)};
   if (contents.blocked > 0) contents.entries = read_outbox_rows(target, "error is not null", limit);
   for (OutboxEntry& entry : read_outbox_rows(target, "error is null", limit - contents.entries.size())) {
     contents.entries.push_back(std::move(entry));
@@ -99,6 +122,10 @@ JsonObject outbox_entry_json(const OutboxEntry& entry) {
                       {"error", entry.problem ? json::Value(*entry.problem) : json::Value()}});
 }
 
+json::Value cluster_id_json(std::uint32_t id) {
+  return id == 0 ? json::Value() : json::Value(std::int64_t{id});
+}
+
 JsonObject outbox_json(const ParticipantDatabase& target, const OutboxContents& contents) {
   Poco::JSON::Array resources, messages;
   for (const std::string& resource_name : target.resources()) resources.add(resource_name);
@@ -108,6 +135,8 @@ JsonObject outbox_json(const ParticipantDatabase& target, const OutboxContents& 
                       {"total", contents.total},
                       {"blocked", contents.blocked},
                       {"oldest_ms", contents.oldest_ms},
+                      {"cluster_id", cluster_id_json(contents.binding.cluster_id)},
+                      {"rejected_cluster_id", cluster_id_json(contents.binding.rejected_cluster_id)},
                       {"messages", messages}});
 }
 
@@ -120,15 +149,26 @@ std::string outbox_table(const std::vector<OutboxEntry>& entries, bool color) {
   return table.text(color);
 }
 
+std::string binding_text(const sql::OutboxBinding& binding) {
+  std::string text;
+  if (binding.cluster_id != 0) text = fmt::format("Its outbox is bound to cluster {}.\n", binding.cluster_id);
+  if (binding.rejected_cluster_id != 0) {
+    text += fmt::format("A relay of cluster {} is trying to use it, and is rejected.\n",
+                        binding.rejected_cluster_id);
+  }
+  return text;
+}
+
 std::string outbox_text(const ParticipantDatabase& target, const OutboxContents& contents, bool color) {
   const std::string url = sanitize(target.redacted_url());
   if (!contents.has_table) return url + " has no table vow_outbox.\n";
-  if (contents.total == 0) return url + " has no undelivered messages.\n";
+  if (contents.total == 0) return url + " has no undelivered messages.\n" + binding_text(contents.binding);
 
   std::string text =
       fmt::format("{} has {} undelivered {}, {} blocked. The oldest has waited for {}.\n", url,
                   contents.total, contents.total == 1 ? "message" : "messages", contents.blocked,
                   humanize_duration(static_cast<std::uint64_t>(contents.oldest_ms)));
+  text += binding_text(contents.binding);
   text += outbox_table(contents.entries, color);
   if (contents.total > std::ssize(contents.entries))
     text += "The list is truncated. Raise --limit to see more.\n";
@@ -212,10 +252,52 @@ Exit drop_message(const Context& context, const OutboxFlags& flags) {
                        "VOW-4045"});
 }
 
+// Returns the ID of the cluster that grants the relays' locks.
+std::uint32_t home_cluster_id(const Context& context) {
+  const auto cluster =
+      route_to_home(context).client().call_leader("cannot identify the cluster", calls::show_cluster);
+  return static_cast<std::uint32_t>(cluster->home_cluster_id);
+}
+
+Exit bind_outbox(const Context& context, const OutboxFlags& flags) {
+  context.require_reason("bind an outbox");
+  const Databases databases = open_databases(context, flags.databases);
+  const std::uint32_t cluster_id = home_cluster_id(context);
+
+  Poco::JSON::Array list;
+  std::string text;
+  for (const auto& target : databases) {
+    const std::string url = sanitize(target->redacted_url());
+    const OutboxContents before =
+        with_database("read the outbox", *target, [&] { return read_outbox(*target, 0); });
+    if (!before.has_table) {
+      throw CommandFailed({"cannot bind the outbox", url, "the database has no table vow_outbox",
+                           "Check the URL, or create the table with `vow doctor --fix`.", "VOW-4045"});
+    }
+    with_database("bind the outbox", *target,
+                  [&] { binding_rows(*target).bind(cluster_id, /*is_development=*/false); });
+
+    const std::uint32_t previous_id = before.binding.cluster_id;
+    const std::string previously =
+        previous_id == 0 ? "unbound" : fmt::format("bound to cluster {}", previous_id);
+    text +=
+        fmt::format("The outbox of {} was {}, and is now bound to cluster {}. It has {} undelivered {}.\n",
+                    url, previously, cluster_id, before.total, before.total == 1 ? "message" : "messages");
+    list.add(json_object({{"database", target->redacted_url()},
+                          {"cluster_id", cluster_id_json(cluster_id)},
+                          {"previous_cluster_id", cluster_id_json(previous_id)},
+                          {"total", before.total}}));
+    context.report({fmt::format("outbox of {} bound by {}: {}", url, operator_identity(), context.reason)});
+  }
+
+  context.print(json_object({{"databases", list}}), text);
+  return Exit::ok;
+}
+
 }  // namespace
 
 void add_outbox(CLI::App& app, Context& context) {
-  CLI::App* group = add_group(app, "outbox", "Inspect and discard undelivered messages");
+  CLI::App* group = add_group(app, "outbox", "Inspect and discard undelivered messages, or bind an outbox");
   const auto flags = std::make_shared<OutboxFlags>();
   const auto add_command = subcommand_adder(*group, context, flags);
 
@@ -235,6 +317,12 @@ void add_outbox(CLI::App& app, Context& context) {
       ->option_text("ID");
   add_database_flags(*drop_command, flags->databases);
   as_admin_action(drop_command, context);
+
+  CLI::App* bind_command = add_command(
+      "bind", "Let only the relays of this cluster deliver a database's messages",
+      "vow outbox bind --db postgresql://relay@db/orders --reason 'refreshed from production'", bind_outbox);
+  add_database_flags(*bind_command, flags->databases);
+  as_admin_action(bind_command, context);
 }
 
 }  // namespace vow::cli

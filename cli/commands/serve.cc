@@ -25,7 +25,7 @@ agent::AgentConfig embedded_agent_config(const Context& context, const DatabaseF
       const std::string problem = agent::check_resource_name(resource_name);
       if (!problem.empty()) throw invalid(problem);
       if (settings.served.contains(resource_name)) throw invalid(resource_name + " has two URLs");
-      settings.served[resource_name] = {};
+      settings.served[resource_name] = {.is_development = true};
       settings.databases[resource_name] = named.url;
     }
   }

@@ -426,7 +426,7 @@ constexpr Explanation all_explanations[] = {
      "The relay deletes rows, and two writing processes can corrupt a database before SQLite 3.51.3. The relay must therefore run in the service's own process, and it is a class of the C++ SDK.",
      "Publish from a resource on PostgreSQL, MySQL or MariaDB. In C++, create a vow::relay in the service."},
     {"VOW-5086", "relay cannot run", "A relay cannot use its outbox. It keeps trying, and does not keep the lock meanwhile.",
-     "The database has failed or denies access, a relay with another resource name uses the same tables, the token in vow_fence comes from another cluster, or the sequence of vow_outbox caches numbers.",
+     "The database has failed or denies access, the outbox belongs to another cluster, a relay with another resource name uses the same tables, the token in vow_fence is from before a restore, or the sequence of vow_outbox caches numbers.",
      "Follow the remedy in the relay's log. The messages stay in the outbox, and are delivered afterwards."},
     {"VOW-5087", "no consistent snapshot", "No snapshot could be opened within the timeout. The application's function has not run.",
      "An earlier commit has not finished in one of the databases, the cluster has no leader or is in recovery mode, or each hold has expired before all databases had opened their snapshots.",

@@ -208,6 +208,14 @@ groups:
           summary: "Messages are waiting in {{ $labels.resource }}, and no relay runs"
           runbook: docs/operate/alerts.md#vowrelaymissing
 
+      - alert: VowOutboxConflict
+        expr: max by (cluster, resource) (max_over_time(vow_outbox_conflict[1m])) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Two clusters claim the outbox of {{ $labels.resource }}"
+          runbook: docs/operate/alerts.md#vowoutboxconflict
+
       - alert: VowMessagesBlocked
         expr: max by (cluster, resource) (vow_outbox_blocked) > 0
         for: 2m

@@ -141,6 +141,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="VowUnknownBinlogReader"}', value: 1}
 
+  - name: an outbox that two clusters claim
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x20"}
+      - {series: 'vow_outbox_conflict{resource="orders"}', values: "1x20"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="VowOutboxConflict"}', value: 1}
+
   - name: messages
     interval: 15s
     input_series:

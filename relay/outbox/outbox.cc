@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "common/types/xid.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
 #include "participant-sdk/cpp/support/errors.h"
 #include "relay/outbox/adapters.h"
@@ -17,6 +18,7 @@ namespace {
 constexpr std::size_t outbox_prefix_bytes = 256;
 // The driver holds several copies of a result, in hexadecimal.
 constexpr std::size_t max_fetch_bytes = std::size_t{512} * 1024;
+constexpr std::size_t max_examined_xids = 1'000;
 constexpr std::size_t max_errors_per_update = 500;
 constexpr std::size_t max_outbox_error_bytes = 500;
 constexpr std::chrono::seconds outbox_scan_timeout{60};
@@ -65,6 +67,30 @@ std::string storable_error(std::string_view reason) {
 }  // namespace
 
 bool Outbox::has_tables() { return is_true(read(std::string(syntax_.has_tables)).rows.at(0).at(0)); }
+
+BindingRows Outbox::binding() {
+  return {[this](const std::string& statement) { return read(statement); },
+          [this](const std::string& statement) { return write(statement); },
+          std::string(syntax_.dialect.now)};
+}
+
+std::set<std::uint32_t> Outbox::find_clusters(const std::string& resource) {
+  std::set<std::uint32_t> clusters;
+
+  const std::string xid_in_hex =
+      substitute(syntax_.dialect.bytes_to_hex, prefix_of("xid", outbox_prefix_bytes));
+  const query_result messages =
+      read(fmt::format("select {} from vow_outbox order by seq limit {}", xid_in_hex, max_examined_xids));
+  for (const auto& fields : messages.rows) {
+    const std::optional<txn::Xid> xid = txn::parse_xid(from_hex(text(fields.at(0))));
+    if (xid && xid->cluster_id != 0) clusters.insert(xid->cluster_id);
+  }
+
+  const query_result registrations =
+      read_if_permitted("select cluster_id from vow_resource where name = " + text_literal(resource));
+  for (const std::int64_t id : numbers(registrations)) clusters.insert(static_cast<std::uint32_t>(id));
+  return clusters;
+}
 
 void Outbox::require_usable(const std::string& lock) {
   require_ordered_seq();
@@ -283,6 +309,16 @@ std::string Outbox::while_claimed() const {
 Session& ServerOutbox::session() {
   if (!session_->is_current()) throw std::runtime_error("the primary has failed or changed");
   return *session_;
+}
+
+query_result ServerOutbox::read_if_permitted(const std::string& statement) {
+  try {
+    return read(statement);
+  } catch (const failure& cause) {
+    // This class of SQLSTATE has the missing tables and the missing privileges.
+    if (!cause.info().sqlstate.starts_with("42")) throw;
+    return {};
+  }
 }
 
 query_result ServerOutbox::scan(const std::string& statement) {

@@ -16,6 +16,7 @@
 
 #include "participant-sdk/cpp/databases/sql/dialect.h"
 #include "participant-sdk/cpp/databases/sql/session.h"
+#include "relay/outbox/binding.h"
 
 #include "vow/sql.h"
 
@@ -76,6 +77,10 @@ class Outbox {
 
   // Returns true if vow_outbox and vow_fence exist.
   [[nodiscard]] bool has_tables();
+  [[nodiscard]] BindingRows binding();
+  // Returns the clusters that have left a trace of this resource: the xids of the oldest messages and, if this user
+  // may read them, the agents' registrations.
+  [[nodiscard]] std::set<std::uint32_t> find_clusters(const std::string& resource);
   // Throws unless the relay `lock` can deliver the messages in order and delete them, and is the only relay.
   void require_usable(const std::string& lock);
   // Raises the token of `lock` in vow_fence. Throws if it is higher already.
@@ -129,6 +134,8 @@ class Outbox {
   virtual query_result select(const Poll& query) = 0;
   // Implements confirm(). Returns false unless a row of vow_fence meets the condition.
   [[nodiscard]] virtual bool touch_fence(const std::string& condition) = 0;
+  // Runs a query on a table that may be missing, or that this user may not read. It then returns no rows.
+  virtual query_result read_if_permitted(const std::string& /*statement*/) { return {}; }
   // Throws if seq does not grow with each insert.
   virtual void require_ordered_seq() {}
   // These return a statement for the rows `seqs`, which ends with a WHERE clause.
@@ -167,6 +174,8 @@ class ServerOutbox : public Outbox {
   query_result scan(const std::string& statement);
 
  private:
+  query_result read_if_permitted(const std::string& statement) override;
+
   const std::unique_ptr<Session> session_;
   const std::stop_token stop_;
 };

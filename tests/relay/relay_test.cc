@@ -2,6 +2,7 @@
 #include <stdexcept>
 #include <thread>
 
+#include "common/types/xid.h"
 #include "tests/relay/fixture.h"
 
 namespace vow::relay_test {
@@ -87,13 +88,46 @@ TEST_P(RelayTest, WaitsForTheOtherBranch) {
 
 TEST_P(RelayTest, BlocksAMessageOfAnotherCluster) {
   std::string xid = client_.begin("sample").xid();
+  const std::uint32_t cluster_id = txn::parse_xid(xid)->cluster_id;
   xid[3] = xid[3] == '1' ? '2' : '1';
   query_(insert("a", "a1"));
   query_("update vow_outbox set xid = '" + xid + "'");
+  query_(insert("b", "b1"));
   start();
 
-  EXPECT_TRUE(is_blocked("a1", "not among the relay's endpoints"));
+  // The message shows that the unbound outbox may belong to that cluster.
+  ASSERT_TRUE(fails_with("the outbox is not bound yet"));
   EXPECT_EQ(sink_->received(), "");
+
+  query_(fmt::format("insert into vow_fence (name, token) values ('outbox/cluster', {})", cluster_id));
+  EXPECT_TRUE(is_blocked("a1", "not among the relay's endpoints"));
+  EXPECT_TRUE(receives("b1"));
+}
+
+TEST_P(RelayTest, LeavesTheOutboxOfAnotherClusterAlone) {
+  start();
+  query_(insert("a", "a1"));
+  ASSERT_TRUE(drains());
+  relay_.reset();
+  const std::string own_token = "select token from vow_fence where name = 'relay/orders'";
+  const std::string token = query_(own_token);
+  query_(insert("a", "a2"));
+
+  testing::cluster staging;
+  client staging_client(staging.options("staging"));
+  const auto staging_sink = std::make_shared<ScriptedSink>();
+  {
+    const relay stray(staging_client, "orders", open_database(location_),
+                      {{.topics = "*", .sink = staging_sink}});
+    const auto settled = [&] { return stray.status().is_active ? "active" : stray.status().error; };
+    ASSERT_TRUE(becomes(settled, ::testing::Ne("")));
+    EXPECT_THAT(settled(), HasSubstr("the outbox is bound to cluster"));
+  }
+  EXPECT_EQ(staging_sink->received(), "");
+  EXPECT_EQ(query_(own_token), token);
+
+  start();
+  EXPECT_TRUE(receives("a1 a2"));
 }
 
 TEST_P(RelayTest, BlocksOnlyTheRejectedKeyUntilItsMessageIsDropped) {

@@ -296,6 +296,7 @@ Result<services::ReconcileRequest, std::string> from_wire(wire::ReconcileRequest
   from.write_error = from.write_error.substr(0, max_reason_bytes);
   for (wire::FoundBranch& branch : from.branches) branch.error = branch.error.substr(0, max_reason_bytes);
 
+  from.outbox_conflict = from.outbox_conflict.substr(0, max_reason_bytes);
   from.binlog.working_tables = from.binlog.working_tables.substr(0, max_reason_bytes);
   from.binlog.readers = from.binlog.readers.substr(0, max_reason_bytes);
 

@@ -70,22 +70,24 @@ void record_outbox(ScanReport& report, const wire::ReconcileRequest& scan, std::
   }
 }
 
-// Another agent may lack the privilege to see the tool, so it clears only a sighting that is no longer repeated.
-void record_sighting(BinlogSighting& sighting, const std::string& names, const ScanReport& report,
+// Another process may lack the privilege to see the same, so it clears only a sighting that is no longer repeated.
+void record_sighting(Sighting& sighting, const std::string& names, const ScanReport& report,
                      std::uint64_t now_ms) {
   const bool is_stale = now_ms > sighting.at_ms + 3 * report.interval_ms;
   if (!names.empty() || report.process == sighting.process || is_stale)
     sighting = {names, report.process, now_ms};
 }
 
-void record_binlog_tools(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
+void record_sightings(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
+  if (scan.__isset.outbox_conflict)
+    record_sighting(report.outbox_conflict, scan.outbox_conflict, report, now_ms);
   if (!scan.__isset.binlog) return;
   record_sighting(report.working_tables, scan.binlog.working_tables, report, now_ms);
   record_sighting(report.binlog_readers, scan.binlog.readers, report, now_ms);
 }
 
-bool reports_binlog_tools(const wire::ReconcileRequest& scan) {
-  return !scan.binlog.working_tables.empty() || !scan.binlog.readers.empty();
+bool reports_sightings(const wire::ReconcileRequest& scan) {
+  return !scan.binlog.working_tables.empty() || !scan.binlog.readers.empty() || !scan.outbox_conflict.empty();
 }
 
 bool reports_waiting_messages(const wire::ReconcileRequest& scan) {
@@ -256,7 +258,7 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
   add_stuck_branches(seen, scan.branches, rulings, now_ms);
 
   const bool has_problem = !seen.empty() || !scan.error.empty() || !scan.write_error.empty() ||
-                           scan.table_id < 0 || reports_waiting_messages(scan) || reports_binlog_tools(scan);
+                           scan.table_id < 0 || reports_waiting_messages(scan) || reports_sightings(scan);
   ScanReport* const report = find_or_add(scan.resource, request.principal, has_problem, now_ms);
   if (report == nullptr) {
     if (!has_problem) return true;
@@ -277,7 +279,7 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
   record_health(*report, scan, now_ms);
   record_table_id(*report, scan, now_ms);
   record_outbox(*report, scan, now_ms);
-  record_binlog_tools(*report, scan, now_ms);
+  record_sightings(*report, scan, now_ms);
 
   // A scan consists of the consecutive pages of one process. A first page replaces the scan in progress.
   auto& pending = report->pending;
@@ -321,8 +323,8 @@ void ScanReports::sweep(std::uint64_t now_ms,
       report.misplaced_agent.reset();
     if (report.misplaced_vote_at_ms && now_ms >= *report.misplaced_vote_at_ms + table_change_retention_ms)
       report.misplaced_vote_at_ms.reset();
-    for (BinlogSighting* sighting : {&report.working_tables, &report.binlog_readers}) {
-      if (now_ms >= sighting->at_ms + binlog_sighting_retention_ms) *sighting = {};
+    for (Sighting* sighting : {&report.working_tables, &report.binlog_readers, &report.outbox_conflict}) {
+      if (now_ms >= sighting->at_ms + sighting_retention_ms) *sighting = {};
     }
 
     const std::uint64_t keep_for_ms = report.stuck.empty() ? retention_ms : stuck_retention_ms;

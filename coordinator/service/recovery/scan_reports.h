@@ -63,8 +63,8 @@ struct OutboxScan {
   [[nodiscard]] bool is_failing() const { return state.blocked > 0 || state.oldest_ms >= delayed_after_ms; }
 };
 
-// The latest report of one kind of tool that reads a database's binary log.
-struct BinlogSighting {
+// The latest report of something that only some processes can see in a database, such as a reader of its binary log.
+struct Sighting {
   std::string names;  // empty if there is none
   std::string process;
   std::uint64_t at_ms = 0;
@@ -133,13 +133,15 @@ struct ScanReport {
   std::optional<std::uint64_t> misplaced_vote_at_ms;  // of the latest vote with another table ID
   std::string table_id_source;  // the process that has last changed the table ID in this term
   std::optional<OutboxScan> outbox;
-  BinlogSighting working_tables;
-  BinlogSighting binlog_readers;
+  Sighting working_tables;
+  Sighting binlog_readers;
+  Sighting outbox_conflict;
 
   [[nodiscard]] bool is_failing() const { return is_stalled || !error.empty(); }
   [[nodiscard]] bool is_unhealthy() const {
     return is_failing() || is_abandoned || !writes.error.empty() || table_change || misplaced_agent ||
-           misplaced_vote_at_ms || working_tables.exists() || (outbox && outbox->is_failing());
+           misplaced_vote_at_ms || working_tables.exists() || outbox_conflict.exists() ||
+           (outbox && outbox->is_failing());
   }
   [[nodiscard]] bool is_remembered() const { return is_active || is_pinned || table_change; }
   // Returns true if the resource is active, has been unserved since `time_ms`, and has no known reason to stay
@@ -168,7 +170,7 @@ class ScanReports {
   static constexpr std::uint64_t table_change_retention_ms = 3'600'000;
   static constexpr std::uint64_t misplaced_agent_retention_ms = 30'000;
   // Outlasts a restart of the agent, but ends the finding of an agent that was removed.
-  static constexpr std::uint64_t binlog_sighting_retention_ms = 600'000;
+  static constexpr std::uint64_t sighting_retention_ms = 600'000;
   // Allows for a restart of the service, and for its reconnect after a leader change.
   static constexpr std::uint64_t abandoned_after_ms = 10'000;
   // The time after the last request for which the report of a resource that is not remembered is kept.

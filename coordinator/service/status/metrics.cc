@@ -63,6 +63,9 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
         gauge("vow_unknown_binlog_reader",
               "1 if a reader of the database's binary log is not known to be a replica, otherwise 0",
               report->binlog_readers.exists() ? 1 : 0, label));
+    result.push_back(gauge("vow_outbox_conflict",
+                           "1 if the relays of two clusters claim the outbox, otherwise 0",
+                           report->outbox_conflict.exists() ? 1 : 0, label));
   }
 }
 

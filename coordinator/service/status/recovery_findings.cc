@@ -201,7 +201,7 @@ void add_misplaced_vote(const std::string& resource, Findings& findings) {
       .__set_resource(resource);
 }
 
-void add_unsafe_schema_change(const std::string& resource, const BinlogSighting& tables, Findings& findings) {
+void add_unsafe_schema_change(const std::string& resource, const Sighting& tables, Findings& findings) {
   add_finding(
       findings, "unsafe_schema_change", Severity::critical,
       fmt::format("{} has working tables of gh-ost or Spirit, whose cut-over can make rolled-back work "
@@ -212,14 +212,24 @@ void add_unsafe_schema_change(const std::string& resource, const BinlogSighting&
       .__set_resource(resource);
 }
 
-void add_unknown_binlog_reader(const std::string& resource, const BinlogSighting& readers,
-                               Findings& findings) {
+void add_unknown_binlog_reader(const std::string& resource, const Sighting& readers, Findings& findings) {
   add_finding(findings, "unknown_binlog_reader", Severity::warning,
               fmt::format("The binary log of {} has readers that are not known to be replicas, and may apply "
                           "rolled-back work: {}.",
                           resource, readers.names),
               "Stop each reader. If it is a replica or handles XA ROLLBACK, add its user to the URL in the "
               "agent's file as trusted_binlog_readers=USER instead. See `vow explain VOW-5148`.")
+      .__set_resource(resource);
+}
+
+void add_outbox_conflict(const std::string& resource, const Sighting& conflict, Findings& findings) {
+  add_finding(
+      findings, "outbox_conflict", Severity::warning,
+      fmt::format("Two clusters claim the outbox of {}. {} reports: {}.", resource, conflict.process,
+                  sanitize_utf8(conflict.names)),
+      "Correct the database's url in the agent or the service of the cluster that does not own it. If the "
+      "database is a copy, or has moved to another cluster, run `vow outbox bind` with that cluster's "
+      "endpoints.")
       .__set_resource(resource);
 }
 
@@ -304,6 +314,7 @@ void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& finding
       add_unsafe_schema_change(*resource, report->working_tables, findings);
     if (report->binlog_readers.exists())
       add_unknown_binlog_reader(*resource, report->binlog_readers, findings);
+    if (report->outbox_conflict.exists()) add_outbox_conflict(*resource, report->outbox_conflict, findings);
   }
 }
 

@@ -30,6 +30,12 @@ void ResourceRegistry::add_step(const std::string& resource, const std::string& 
   announce();
 }
 
+void ResourceRegistry::set_outbox_conflict(const std::string& resource, std::string conflict) {
+  const auto lock = runtime_.lock();
+  const auto it = entries_.find(resource);
+  if (it != entries_.end()) it->second.outbox_conflict = std::move(conflict);
+}
+
 ResourceRegistry::Entries::node_type ResourceRegistry::remove(
     const std::string& name, const std::function<void(const Runtime::Lock&)>& on_removed) {
   auto lock = runtime_.lock();

@@ -40,10 +40,11 @@ class ResourceRegistry {
       for (const CoordinatorSession& session : clusters.sessions()) pools.try_emplace(&session, workers, db);
     }
     const Instant added_at = std::chrono::steady_clock::now();
-    std::uint32_t pins = 0;          // guarded by the client mutex
-    bool is_removing = false;        // guarded by the client mutex
-    std::vector<std::string> steps;  // same guard; saga steps, such as "hotels/book"
-    std::stop_source removal;        // signaled when is_removing is set
+    std::uint32_t pins = 0;                      // guarded by the client mutex
+    bool is_removing = false;                    // guarded by the client mutex
+    std::vector<std::string> steps;              // same guard; saga steps, such as "hotels/book"
+    std::optional<std::string> outbox_conflict;  // same guard; absent unless this process runs a relay
+    std::stop_source removal;                    // signaled when is_removing is set
     std::map<const CoordinatorSession*, Pools> pools;
     std::thread recovery;
   };
@@ -60,6 +61,8 @@ class ResourceRegistry {
   // Registers a resource and runs `recover` on a new thread. Throws misuse if the name is taken.
   void add(const ResourceRef& resource, std::function<void(const Entry&)> recover);
   void add_step(const std::string& resource, const std::string& step);
+  // Sets ReconcileRequest::outbox_conflict for later scans. Has no effect if this process does not serve the resource.
+  void set_outbox_conflict(const std::string& resource, std::string conflict);
   // Joins the recovery thread, waits for all pins, then removes the entry and calls `on_removed` in one
   // critical section. Destroying the result joins the worker threads.
   [[nodiscard]] Entries::node_type remove(const std::string& name,

@@ -325,6 +325,8 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
   if (state.outbox) request.outbox = outbox_report(*state.outbox);
   resource.role.describe(request, session.cluster_id(), is_scan);
   request.write_error = reported_text(request.write_error);
+  if (const auto lock = runtime_.lock(); resource.outbox_conflict)
+    request.__set_outbox_conflict(*resource.outbox_conflict);
 
   const auto call = [&](rpc::Client client, auto done) {
     client.reconcile(request, options.call_timeout, std::move(done));

@@ -236,6 +236,12 @@ inline constexpr sdk::ErrorTemplate<vow::error, 3> message_table_failed{
 inline constexpr sdk::ErrorTemplate<vow::error, 1> relay_failed{
     "VOW-5086", "cannot use the outbox: {}",
     "if this persists, check the database, that no open transaction has locked a row of vow_outbox, and that the relay's user may select, update and delete there, and select, insert and update in vow_fence", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 2> relay_of_other_cluster{
+    "VOW-5086", "the outbox is bound to cluster {}, so this relay of cluster {} delivers nothing",
+    "correct the database's url; only if this database is a copy, or that cluster is permanently gone, run `vow outbox bind --db URL --reason TEXT`", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 2> relay_of_unknown_cluster{
+    "VOW-5086", "the outbox is not bound yet, and cluster {} has used the database, so this relay of cluster {} delivers nothing",
+    "correct the database's url; only if the database belongs to this relay's cluster, run `vow outbox bind --db URL --reason TEXT`", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 3> relay_shares_outbox{
     "VOW-5086", "cannot run {}, because {} uses the same outbox, and two relays would reorder its messages",
     "run the relay of this database under one resource name; to change that name, stop the other relay and delete the row '{}' from vow_fence", {}};

@@ -47,6 +47,13 @@ class ReconcileTest : public SagaServiceTest {
     request.scan.__set_binlog(binlog);
     (void)coordinator().sessions().reconcile(request);
   }
+  void report_outbox_conflict(const char* process, const char* conflict) {
+    ReconcileRequest request;
+    request.scan.resource = "orders-db";
+    request.scan.process = process;
+    request.scan.__set_outbox_conflict(conflict);
+    (void)coordinator().sessions().reconcile(request);
+  }
   std::vector<wire::Finding> findings() {
     node.advance(1'000);
     return current_status().findings;
@@ -261,11 +268,23 @@ TEST_F(ReconcileTest, KeepsTheWorkingTablesOfASilentAgentUntilItsSuccessorScans)
 
 TEST_F(ReconcileTest, ForgetsTheWorkingTablesOfARemovedAgent) {
   report_binlog_tools("agent", "_orders_gho");
-  node.advance(ScanReports::binlog_sighting_retention_ms / 2);
+  node.advance(ScanReports::sighting_retention_ms / 2);
   scan({});
   EXPECT_EQ(findings().at(0).kind, "unsafe_schema_change");
 
-  node.advance(ScanReports::binlog_sighting_retention_ms / 2);
+  node.advance(ScanReports::sighting_retention_ms / 2);
+  EXPECT_THAT(findings(), ::testing::IsEmpty());
+}
+
+TEST_F(ReconcileTest, ReportsAnOutboxConflictUntilItsRelayNoLongerSeesIt) {
+  report_outbox_conflict("agent", "a relay of cluster 7 is trying to use this outbox");
+  report_outbox_conflict("standby", "");
+  scan({});
+  ASSERT_EQ(findings().size(), 1u);
+  EXPECT_EQ(findings().at(0).kind, "outbox_conflict");
+  EXPECT_EQ(metric_value("vow_outbox_conflict"), 1);
+
+  report_outbox_conflict("agent", "");
   EXPECT_THAT(findings(), ::testing::IsEmpty());
 }
 

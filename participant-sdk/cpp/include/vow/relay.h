@@ -104,10 +104,6 @@ struct route {
   std::shared_ptr<vow::sink> sink;  ///< Must not be null.
 };
 
-/// Returns why the string is not valid for route::topics, or an empty string.
-/// @private
-[[nodiscard]] VOW_EXPORT std::string check_topic_pattern(std::string pattern);
-
 /// The state and the counters of a relay.
 struct relay_status {
   bool is_active = false;            ///< True while this relay holds the lock and reads the outbox.

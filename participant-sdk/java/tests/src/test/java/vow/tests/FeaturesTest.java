@@ -50,7 +50,8 @@ class FeaturesTest extends ShopTest {
     assertThat(ORDERS.queryForObject("select message_key from vow_outbox", String.class)).isEqualTo("Müller");
     assertThat(ORDERS.queryForObject("select headers from vow_outbox", String.class))
         .contains("\"region\":\"s\\u00FCd\"", "\"traceparent\":\"00-" + traceId.get());
-    assertThat(ORDERS.queryForList("select name from vow_fence", String.class)).containsExactly("outbox/85439");
+    assertThat(ORDERS.queryForList("select name from vow_fence where token = 0", String.class))
+        .containsExactly("outbox/85439");
     ORDERS.update("delete from vow_outbox");
   }
 

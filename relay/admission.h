@@ -1,0 +1,41 @@
+// Decides whether a relay's cluster may deliver an outbox, and reports conflicts to that cluster. outbox/binding.h
+// explains the problem.
+#pragma once
+
+#include <cstdint>
+#include <stop_token>
+#include <string>
+
+#include "participant-sdk/cpp/core/client_core.h"
+#include "relay/outbox/outbox.h"
+
+namespace vow::sdk {
+
+// Not thread-safe.
+class OutboxAdmission {
+ public:
+  OutboxAdmission(ClientCore& core, std::string resource) : core_(core), resource_(std::move(resource)) {}
+  // Withdraws the report of a conflict.
+  ~OutboxAdmission() { report_conflict({}); }
+  OutboxAdmission(const OutboxAdmission&) = delete;
+  OutboxAdmission& operator=(const OutboxAdmission&) = delete;
+
+  // Returns the ID of the cluster that grants the relay's lock. Throws if that cluster has never responded.
+  [[nodiscard]] std::uint32_t await_cluster_id(const std::stop_token& stop);
+  // Returns whether the outbox is bound to the cluster. Throws if it belongs to another one.
+  bool check(sql::Outbox& outbox, std::uint32_t cluster_id);
+
+ private:
+  // Returns a cluster that has used the database, but is not among the relay's endpoints, or 0.
+  [[nodiscard]] std::uint32_t find_foreign_cluster(sql::Outbox& outbox);
+  [[noreturn]] void reject(sql::Outbox& outbox, const sql::OutboxBinding& binding, std::uint32_t cluster_id,
+                           const misuse& cause);
+  // Sends the conflict with the scans of this process, if it serves the resource. Returns true if it has changed.
+  bool report_conflict(const std::string& conflict);
+
+  ClientCore& core_;
+  const std::string resource_;
+  std::optional<std::string> conflict_;  // the last one that was reported
+};
+
+}  // namespace vow::sdk
