@@ -9,7 +9,8 @@
 #include "participant-sdk/cpp/lock/locks.h"
 #include "participant-sdk/cpp/saga/start_request.h"
 #include "participant-sdk/cpp/support/errors.h"
-#include "participant-sdk/cpp/transaction/transaction.h"
+#include "participant-sdk/cpp/transaction/called_service.h"
+#include "participant-sdk/cpp/transaction/retry_loop.h"
 
 namespace vow {
 namespace {
@@ -43,12 +44,14 @@ void reject_if_nested(std::string_view name) {
 const std::string& tx::xid() const { return transaction_->expose_xid(); }
 std::chrono::steady_clock::time_point tx::deadline() const { return transaction_->deadline(); }
 
-void tx::before_prepare(blocking_function<> callback) { transaction_->before_prepare(std::move(callback)); }
+void tx::before_prepare(blocking_function<> callback) {
+  transaction_->callbacks().add_before_prepare(std::move(callback));
+}
 void tx::after_commit(blocking_function<> callback) {
-  transaction_->add_callback(/*if_committed=*/true, std::move(callback));
+  transaction_->callbacks().add_after_completion(/*if_committed=*/true, std::move(callback));
 }
 void tx::after_rollback(blocking_function<> callback) {
-  transaction_->add_callback(/*if_committed=*/false, std::move(callback));
+  transaction_->callbacks().add_after_completion(/*if_committed=*/false, std::move(callback));
 }
 
 std::string tx::start_saga(const std::string& saga, const std::string& input, const saga_options& options) {
@@ -64,26 +67,26 @@ std::uint64_t tx::lock(std::string_view name, const lock_options& options) {
 }
 
 vow::call tx::call(std::string_view host, access_mode mode) {
-  auto [index, request] = transaction_->next_call(host, mode);
+  auto [index, request] = transaction_->begin_call(host, mode);
   return {transaction_, index, std::move(request)};
 }
 
 vow::call tx::seata_call(std::string_view target) {
-  auto [index, request] = transaction_->next_seata_call(target);
+  auto [index, request] = transaction_->begin_seata_call(target);
   return {transaction_, index, std::move(request)};
 }
 
 void tx::roll_back_for_result() { transaction_->roll_back_for_result(); }
 
 void call::complete(const vow::headers& response_headers) {
-  transaction_->complete_call(index_, response_headers);
+  transaction_->calls().complete(index_, response_headers);
 }
 
 bool call::complete_expected(const vow::headers& response_headers) {
-  return transaction_->complete_expected_call(index_, response_headers);
+  return transaction_->calls().complete_expected(index_, response_headers);
 }
 
-void call::fail(std::exception_ptr cause) { transaction_->fail_call(index_, std::move(cause)); }
+void call::fail(std::exception_ptr cause) { transaction_->calls().fail(index_, std::move(cause)); }
 
 client_options client_options::resolved() const {
   client_options options = *this;
@@ -147,7 +150,7 @@ tx client::begin(std::string_view name, const run_options& options) {
   };
 
   const sdk::Target target{.home = options.home, .routing_key = options.routing_key};
-  tx txn(std::shared_ptr<sdk::Transaction>(new sdk::Transaction(*core_, std::string(name), options, target),
+  tx txn(std::shared_ptr<sdk::Transaction>(sdk::begin_transaction(*core_, name, options, target).release(),
                                            destroy_in_background));
   txn.impl().start_span("vow.transaction", sdk::choose_parent(core_->tracer(), options.traceparent));
   return txn;
@@ -200,7 +203,7 @@ sdk::Context require_context(std::string_view name, const headers& request) {
 }
 
 // Runs the handler of a served request, and votes for its branches.
-sdk::DedupCache::Response run_handler(const std::shared_ptr<sdk::Transaction>& participant,
+sdk::DedupCache::Response run_handler(const std::shared_ptr<sdk::CalledService>& participant,
                                       std::string_view name, const std::function<std::string(tx&)>& body) {
   try {
     tx txn(participant);
@@ -251,17 +254,18 @@ std::optional<vow::lock> client::try_lock(std::string_view name, const lock_opti
 }
 
 void client::commit(tx& txn) {
-  if (!txn.impl().is_explicit()) {
+  auto* const initiator = dynamic_cast<sdk::Initiator*>(&txn.impl());
+  if (initiator == nullptr || !initiator->is_explicit()) {
     throw sdk::bad_options("client::commit() is only for a transaction from client::begin()",
                            "remove the call; the transaction commits after the function has returned");
   }
 
   as_initiator([&] {
     try {
-      txn.impl().commit();
+      initiator->commit();
     } catch (...) {
-      const std::exception_ptr thrown = txn.impl().rollback_after(std::current_exception());
-      txn.impl().await_rollback(/*will_retry=*/false);
+      const std::exception_ptr thrown = initiator->rollback_after(std::current_exception());
+      initiator->await_rollback(/*will_retry=*/false);
       std::rethrow_exception(thrown);
     }
   });
@@ -325,7 +329,8 @@ reply client::serve_erased(std::string_view name, const headers& request,
   if (!has_path) context.path = core_->random_below(sdk::shared_path - 1) + 1;
 
   const auto run = [&] {
-    const auto participant = std::make_shared<sdk::Transaction>(*core_, std::string(name), options, context);
+    const auto participant =
+        std::make_shared<sdk::CalledService>(*core_, std::string(name), options, context);
     if (tracer* const source = core_->tracer()) {
       participant->start_span("vow.serve", sdk::choose_parent(source, sdk::find_traceparent(request)));
     }

@@ -68,7 +68,7 @@ void row_scope::require_writable(const std::string& resource_name, std::string_v
   std::string reason;
   if (transaction_ == nullptr) {
     reason = why_callback_cannot_insert(step_->step, resource_name);
-  } else if (transaction_->has_read_only_branch(resource_name)) {
+  } else if (transaction_->branches().is_read_only(resource_name)) {
     reason = "the branch is read-only";
   }
   if (!reason.empty()) throw sdk::message_not_allowed(xid(), call, resource_name, reason);

@@ -45,7 +45,7 @@ bool resource::access_row(row_scope scope, const row_request& request) {
       throw sdk::row_access_failed(xid, sdk::describe_row(request), name_,
                                    "an action can only access its own resource, " + step->resource);
     }
-    if (step->txn != nullptr) step->txn->note_action_row(name_, request);
+    if (step->txn != nullptr) step->txn->rows().note_action_row(name_, request);
 
     try {
       return step->rows->access_row(request);
@@ -60,7 +60,7 @@ bool resource::access_row(row_scope scope, const row_request& request) {
 
 void resource::require_version(row_scope scope, const row_request& request) {
   if (access_row(scope, request)) return;
-  if (scope.transaction_ != nullptr) scope.transaction_->throw_conflict(name_, request);
+  if (scope.transaction_ != nullptr) scope.transaction_->rows().throw_conflict(name_, request);
 
   // The version may have been read before the callback. A retry of the transaction reads it again.
   const conflict failure =
@@ -89,7 +89,8 @@ void resource::expect_version(row_scope scope, const std::string& table, const r
     require_version(scope, request);
     return;
   }
-  scope.transaction_->before_prepare([this, scope, request] { require_version(scope, request); });
+  scope.transaction_->callbacks().add_before_prepare(
+      [this, scope, request] { require_version(scope, request); });
 }
 
 void resource::advance_version(row_scope scope, const std::string& table, const row_key& key,

@@ -1,25 +1,27 @@
-// Runs a function in new transactions until one commits.
+#include "participant-sdk/cpp/transaction/retry_loop.h"
+
 #include <utility>
 
 #include "participant-sdk/cpp/support/errors.h"
-#include "participant-sdk/cpp/transaction/transaction.h"
+#include "participant-sdk/cpp/transaction/native_initiator.h"
+#include "participant-sdk/cpp/transaction/registered_initiator.h"
+#include "participant-sdk/cpp/transaction/standalone_initiator.h"
 
 namespace vow::sdk {
 namespace {
 
 // Begins an attempt. During a coordinator outage it begins without one, because single-database transactions
 // need none, unless they are registered.
-std::shared_ptr<Transaction> begin_attempt(ClientCore& core, std::string_view name,
-                                           const run_options& options, const RetryState& attempts,
-                                           bool needs_coordinator) {
+std::shared_ptr<Initiator> begin_attempt(ClientCore& core, std::string_view name, const run_options& options,
+                                         const RetryState& attempts, bool needs_coordinator) {
   core.throw_if_forked();
   if (options.stop.stop_requested()) throw stopped(name);
 
   const Target target{attempts.saga_cluster, options.home || attempts.needs_home, options.routing_key};
   if (needs_coordinator || options.registered || core.clusters().await_connection(target, options.stop)) {
-    return std::make_shared<Transaction>(core, std::string(name), options, target);
+    return begin_transaction(core, name, options, target);
   }
-  return std::make_shared<Transaction>(core, std::string(name), options, Transaction::WithoutCoordinator());
+  return std::make_shared<StandaloneInitiator>(core, std::string(name), options);
 }
 
 // Returns whether the error is a definite rollback that a new transaction may avoid.
@@ -103,10 +105,14 @@ void run_attempts(ClientCore& core, std::string_view name, const run_options& op
 
 }  // namespace
 
+std::unique_ptr<Initiator> begin_transaction(ClientCore& core, std::string_view name,
+                                             const run_options& options, const Target& target) {
+  if (options.registered) return std::make_unique<RegisteredInitiator>(core, std::string(name), options);
+  return std::make_unique<NativeInitiator>(core, std::string(name), options, target);
+}
+
 void run_until_committed(ClientCore& core, std::string_view name, const run_options& options,
-                         const std::function<void(tx&)>& body, std::optional<std::uint32_t> saga_cluster) {
-  const auto attempts = std::make_shared<RetryState>();
-  attempts->saga_cluster = saga_cluster;
+                         const std::function<void(tx&)>& body, const std::shared_ptr<RetryState>& attempts) {
   if (tracer* const source = core.tracer()) {
     attempts->span.start(*source, "vow.transaction", choose_parent(source, options.traceparent), {});
     attempts->span.set("vow.name", name);
@@ -123,6 +129,9 @@ void run_until_committed(ClientCore& core, std::string_view name, const run_opti
 
 void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_token stop,
                    const SagaStepBody& body) {
+  const auto attempts = std::make_shared<RetryState>();
+  attempts->saga_cluster = Target::of(command.xid).cluster_id;
+
   const auto run_step = [&](tx& txn) {
     wire::SagaStepResult step;
     step.xid = command.xid;
@@ -131,11 +140,11 @@ void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_tok
 
     const std::string output = body(txn);
     if (!output.empty()) step.__set_output(output);
-    txn.impl().set_saga_step(std::move(step));
+    attempts->saga_step = std::move(step);
   };
 
   run_until_committed(core, command.resource, {.stop = std::move(stop), .traceparent = command.traceparent},
-                      run_step, Target::of(command.xid).cluster_id);
+                      run_step, attempts);
 }
 
 }  // namespace vow::sdk

@@ -1,0 +1,273 @@
+#include "participant-sdk/cpp/transaction/called_service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "common/types/xid.h"
+#include "participant-sdk/cpp/support/errors.h"
+#include "participant-sdk/cpp/support/thread_pool.h"
+
+namespace vow::sdk {
+
+CalledService::CalledService(ClientCore& core, std::string name, const run_options& options,
+                             const Context& received)
+    : Transaction(core, std::move(name), options) {
+  const txn::Xid joined = *txn::parse_xid(received.xid);
+  context_.xid = received.xid;
+  context_.path = received.path;
+  context_.is_registered = joined.is_registered();
+  context_.start_time_ms = received.start_time_ms != 0 ? received.start_time_ms : joined.begin_ms;
+  waits_.join(received.held_resources);
+  if (context_.is_registered && options.share) throw registered_share(context_.xid, context_.name);
+
+  // Convert the xid's deadline from the leader's clock to the local one.
+  const auto connection = connect_to_cluster(joined.cluster_id);
+  const Instant now = context_.now();
+  const auto deadline_ms = static_cast<std::int64_t>(joined.deadline_ms());
+  const auto leader_now_ms = static_cast<std::int64_t>(connection->xids->clock_ms(now));
+  context_.deadline = now + std::chrono::milliseconds(deadline_ms - leader_now_ms);
+}
+
+std::shared_ptr<Connection> CalledService::connect_to_cluster(std::uint32_t cluster_id) {
+  const Target target{.cluster_id = cluster_id};
+  const Instant now = context_.now();
+
+  // An unknown id may belong to a cluster that has not responded yet, but the caller must not wait for its
+  // outage.
+  context_.session = context_.core.clusters().resolve(
+      target, now + std::min(context_.options.timeout, context_.core.options().call_timeout),
+      context_.options.stop, OnOutage::fail);
+  if (context_.session == nullptr) context_.throw_unavailable(target);
+
+  const auto is_foreign = [&] {
+    return context_.session->cluster_id() != 0 && context_.session->cluster_id() != cluster_id;
+  };
+  auto connection = is_foreign() ? nullptr
+                                 : context_.session->connection(now + context_.options.timeout,
+                                                                context_.options.stop, OnOutage::fail);
+
+  // Reject the transaction of an unconfigured cluster, because no decision would reach its branches. A retry
+  // may use another cluster.
+  if (is_foreign()) throw cluster_not_configured(context_.xid, context_.name, cluster_id);
+  if (!connection) context_.throw_unavailable(target);
+  return connection;
+}
+
+// A replay could lose work, because a Seata service that copies its incoming headers sends one path with different
+// requests. That service may also ignore the rejection, so the whole transaction is rolled back.
+void CalledService::claim_path() {
+  if (context_.core.served_calls().claim({.xid = context_.xid, .path = context_.path}, deadline())) return;
+  must_refuse_ = true;
+  throw duplicate_path(context_.xid, context_.name);
+}
+
+// Votes
+
+std::vector<preparation> CalledService::vote() {
+  begin_commit();
+  const bool is_unused = !branches_.were_used() && calls_.is_empty();
+  if (is_unused && !context_.options.allow_unused) throw handler_unused(context_.xid, context_.name);
+
+  end_shared_calls(/*keep=*/true);
+  if (branches_.may_prepare()) context_.await_session();
+  const std::vector<Enlisted*> prepared = prepare();
+  callbacks_.defer_to(branches_);
+
+  // The response lists the branches of called services, the prepared branches and the shared ones.
+  state_ = State::in_doubt;
+  std::vector<preparation> listed = calls_.remote_branches();
+  for (const Enlisted* enlisted : prepared) {
+    listed.push_back(enlisted->id);
+    vote_for(*enlisted);
+  }
+
+  // Release the shared branches to later calls only now, so that a failure above rolls them back.
+  const std::vector<preparation> shared = hand_over_shared();
+  listed.insert(listed.end(), shared.begin(), shared.end());
+
+  leave_in_doubt();  // The coordinator will send the outcome.
+  context_.span.finish("prepared");
+  return listed;
+}
+
+void CalledService::vote_for(const Enlisted& prepared) {
+  const LeaderResponse response = requests_.vote(prepared);
+  const bool may_count = !has_verdict(response, wire::Verdict::rolled_back);
+  if (context_.is_registered && may_count) must_refuse_ = true;
+  if (has_verdict(response, wire::Verdict::accepted)) return;
+
+  end_branches_after_vote(prepared, response);
+  if (response) throw_verdict(*response, context_.xid, context_.name);
+  throw in_doubt(context_.xid, context_.name, context_.session->last_error());
+}
+
+// Shared branches
+
+branch& CalledService::open_branch(const std::string& resource, const std::string& name, access_mode mode,
+                                   const BeginBranch& begin) {
+  if (!context_.options.share) return Transaction::open_branch(resource, name, mode, begin);
+
+  context_.await_session();
+  requests_.enlist(resource, branch_name(context_.path, resource), receipt_enlistment);
+  std::unique_ptr<SharedBranch> taken = take_shared(resource, name, begin);
+
+  // Never run a path twice. Unlike a branch of its own, the shared branch would commit both results.
+  const bool is_new_path = taken->served_paths.insert(context_.path).second;
+  if (!is_new_path) {
+    context_.core.shared().put(std::move(taken));
+    throw duplicate_call(context_.xid, resource);
+  }
+
+  branch& work = branches_.add({.resource = resource, .id = taken->id, .shared = std::move(taken)});
+  work.begin_call();
+  return work;
+}
+
+std::unique_ptr<SharedBranch> CalledService::take_shared(const std::string& resource, const std::string& name,
+                                                         const BeginBranch& begin) {
+  const Clock& clock = context_.core.clock();
+  const Instant until = std::min(context_.deadline, clock.now() + context_.core.options().call_timeout);
+  auto taken = context_.core.shared().take(context_.xid, name, clock.to_steady(until));
+  if (taken.found == SharedBranches::Found::in_use) throw shared_in_use(context_.xid, resource);
+  if (taken.found == SharedBranches::Found::taken) return std::move(taken.branch);
+
+  // Enlist before the first statement. If another process has the branch, the handler would otherwise miss the
+  // writes of earlier calls, and respond with a false error.
+  try {
+    const preparation id{context_.xid, name, context_.core.random_nonce()};
+    auto created = std::make_unique<SharedBranch>(
+        SharedBranch{resource, id, context_.core.random_nonce(), context_.deadline, {}});
+    requests_.enlist(resource, name, created->enlistment);
+
+    // Begin it as writable, because a later call may write in it.
+    created->work = begin(id, access_mode::read_write);
+    return created;
+  } catch (...) {
+    context_.core.shared().drop(context_.xid, name);
+    throw;
+  }
+}
+
+void CalledService::end_shared_calls(bool keep) {
+  for (const Enlisted& enlisted : branches_.all()) {
+    if (enlisted.shared) enlisted.shared->work->end_call(keep);
+  }
+}
+
+std::vector<preparation> CalledService::hand_over_shared() {
+  std::vector<preparation> result;
+  for (Enlisted& enlisted : branches_.all()) {
+    if (!enlisted.shared) continue;
+    result.push_back({.xid = context_.xid, .branch = enlisted.id.branch, .nonce = 0});
+    result.push_back(
+        {.xid = context_.xid, .branch = branch_name(context_.path, enlisted.resource), .nonce = 0});
+    context_.core.shared().put(std::move(enlisted.shared));
+  }
+  return result;
+}
+
+// Failures
+
+std::exception_ptr CalledService::fail_request(std::exception_ptr thrown) {
+  gate_.close();
+  if (state_ != State::active) return rollback_after(thrown);
+
+  try {
+    std::rethrow_exception(thrown);
+  } catch (service::http_error& response) {
+    const std::exception_ptr replacement = capture_exception([&] { fail_with_status(response); });
+    thrown = replacement ? replacement : std::current_exception();
+  } catch (...) {
+    const std::exception_ptr recorded = recorded_error();
+    if (makes_caller_retry(recorded)) thrown = recorded;
+  }
+  return rollback_after(thrown);
+}
+
+void CalledService::fail_with_status(service::http_error& response) {
+  response.set_headers({});
+
+  // Report a retryable error instead of any status, so that the caller does not trust a false 404. Report any
+  // other error instead of a 5xx, so that the caller sees its remedy.
+  const std::exception_ptr recorded = recorded_error();
+  const bool is_server_error = response.status() >= 500;
+  if (makes_caller_retry(recorded) || (recorded && is_server_error)) std::rethrow_exception(recorded);
+  if (recorded) return;
+  if (const auto cause = retryable_cause(response.nested_ptr())) std::rethrow_exception(cause);
+
+  // rollback_after() converts the exception if the connection shows a transient error.
+  if (branches_.is_transient(response) || !may_continue_after(response.status())) return;
+
+  end_shared_calls(/*keep=*/false);
+  response.set_headers({{std::string(branches_header), encode(hand_over_shared())}});
+}
+
+std::exception_ptr CalledService::retryable_cause(const std::exception_ptr& caught) const {
+  if (!caught) return nullptr;
+  try {
+    std::rethrow_exception(caught);
+  } catch (const std::exception& cause) {
+    return makes_caller_retry(caught) || branches_.is_transient(cause) ? caught : nullptr;
+  } catch (...) {
+    return nullptr;
+  }
+}
+
+bool CalledService::may_continue_after(int status) const {
+  constexpr int too_many_requests = 429;
+  if (status / 100 != 4 || status == too_many_requests) return false;
+
+  // A called service may have voted, and only the initiator can roll that back.
+  return calls_.is_empty();
+}
+
+void CalledService::roll_back(bool /*was_open*/) {
+  roll_back_here();
+  if (must_refuse_.exchange(false)) refuse();
+}
+
+// Rolls back a registered transaction with a refusing vote, because its initiator may otherwise ignore the
+// failure of the request, and commit. A process without resources votes for a fictitious one, which its grant
+// must allow.
+void CalledService::refuse() {
+  const std::vector<std::string> served = context_.core.resources().names();
+  wire::Vote refusal;
+  refusal.xid = context_.xid;
+  if (!branches_.all().empty()) {
+    refusal.resource = branches_.all().front().resource;
+  } else {
+    refusal.resource = served.empty() ? "relay" : served.front();
+  }
+  refusal.branch = "refusal";
+  refusal.nonce = 1;
+  refusal.vote_kind = wire::VoteKind::refused;
+
+  const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+    connection.client().vote(refusal, timeout, done);
+  };
+
+  // Ignore a stop, and keep trying through an election, because the transaction can commit until its deadline.
+  const Instant until = std::max(context_.deadline, context_.now()) + context_.core.options().call_timeout;
+  auto response = context_.session->request(call, until, /*stop=*/{});
+
+  // An overloaded node rejects votes, but still accepts the caller's commit.
+  constexpr std::chrono::milliseconds overload_pause{50};
+  while (response && response->verdict == wire::Verdict::overloaded && context_.now() < until) {
+    if (!context_.core.sleep_for(overload_pause, /*stop=*/{})) break;
+    response = context_.session->request(call, until, /*stop=*/{});
+  }
+
+  // Warn unless the rollback is certain. A mismatch does not count: it means that the transaction has
+  // committed, and excludes only this fictitious preparation.
+  const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
+  if (is_rolled_back && response->reason != wire::Reason::preparation_mismatch) return;
+
+  context_.core.log(
+      log_level::warning,
+      fmt::format("cannot roll back {} after '{}' failed; a commit may include part of the request's work",
+                  context_.xid, context_.name));
+}
+
+}  // namespace vow::sdk

@@ -1,0 +1,71 @@
+// The role of a process that serves a request in its caller's transaction.
+//
+// The caller may request the commit as soon as it has the response, and the coordinator then needs a vote for each
+// branch that the response lists. So a service prepares its branches, and waits until each vote is accepted, before it
+// responds. It never learns the outcome here: the coordinator's command finishes the branches later.
+//
+// With run_options::share, a branch stays unprepared for later calls instead; see branch/shared_branches.h.
+// docs/internals/participant-protocol.md specifies both, and the response to a failure.
+#pragma once
+
+#include <atomic>
+#include <exception>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "participant-sdk/cpp/transaction/transaction.h"
+
+#include "vow/service.h"
+
+namespace vow::sdk {
+
+class CalledService final : public Transaction {
+ public:
+  // Joins the caller's transaction. Waits for a session. Throws unavailable or misuse.
+  CalledService(ClientCore& core, std::string name, const run_options& options, const Context& received);
+  ~CalledService() override { roll_back_if_active(); }
+
+  // Records the path of the request in a registered transaction. Throws if it is a duplicate.
+  void claim_path();
+  // Prepares the branches and votes for them. Returns them together with the branches of the services it called.
+  [[nodiscard]] std::vector<preparation> vote();
+  // Same as rollback_after(), but lets the caller continue after an expected error, and prefers an error that the
+  // handler has caught to the handler's own.
+  [[nodiscard]] std::exception_ptr fail_request(std::exception_ptr thrown);
+
+ private:
+  void before_call(const Gate::Lock&) override { must_refuse_ = context_.is_registered; }
+  [[nodiscard]] Path branch_path() const override {
+    return context_.options.share ? shared_path : context_.path;
+  }
+  [[nodiscard]] branch& open_branch(const std::string& resource, const std::string& name, access_mode mode,
+                                    const BeginBranch& begin) override;
+  void roll_back(bool was_open) override;
+
+  // Sets the session, and returns its connection. Throws if the cluster is unconfigured or unavailable.
+  [[nodiscard]] std::shared_ptr<Connection> connect_to_cluster(std::uint32_t cluster_id);
+  // Unless the vote is accepted, ends the transaction and throws.
+  void vote_for(const Enlisted& prepared);
+  void refuse();
+
+  // Takes the shared branch from earlier calls, or creates it.
+  [[nodiscard]] std::unique_ptr<SharedBranch> take_shared(const std::string& resource,
+                                                          const std::string& name, const BeginBranch& begin);
+  // Ends this request's savepoint in each shared branch.
+  void end_shared_calls(bool keep);
+  // Releases the shared branches to later calls, and returns them and their receipts for `vow-branches`.
+  [[nodiscard]] std::vector<preparation> hand_over_shared();
+
+  // Returns `caught`, which the handler has replaced with its own error, if it is retryable. Otherwise null.
+  [[nodiscard]] std::exception_ptr retryable_cause(const std::exception_ptr& caught) const;
+  // Implements fail_request() for a handler that has chosen a status. Throws the error that replaces it, if any.
+  void fail_with_status(service::http_error& response);
+  [[nodiscard]] bool may_continue_after(int status) const;
+
+  // Set once a failure must roll back the whole of a registered transaction: the request has made a call or may have
+  // voted, or it is a duplicate.
+  std::atomic<bool> must_refuse_{false};
+};
+
+}  // namespace vow::sdk
