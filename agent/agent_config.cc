@@ -10,6 +10,7 @@
 
 #include "common/base/strings.h"
 #include "common/base/units.h"
+#include "common/errors/codes.h"
 #include "common/errors/did_you_mean.h"
 #include "common/process/named_service.h"
 #include "common/process/setting_values.h"
@@ -94,15 +95,16 @@ class AgentConfigReader {
 
   void add_unknown(const config::RawSetting& setting, const std::string& suggestion) {
     errors.push_back({"unknown setting " + setting.key, setting.origin, "",
-                      fmt::format("Did you mean {}? {}", suggestion, see_agent_guide), "VOW-1001"});
+                      fmt::format("Did you mean {}? {}", suggestion, see_agent_guide),
+                      codes::invalid_configuration});
   }
   void add_invalid(const SettingsTable& table, const std::string& field, std::string cause) {
     const config::RawSetting& setting = table.fields.at(field);
-    errors.push_back(
-        {"invalid setting " + setting.key, setting.origin, std::move(cause), see_agent_guide, "VOW-1001"});
+    errors.push_back({"invalid setting " + setting.key, setting.origin, std::move(cause), see_agent_guide,
+                      codes::invalid_configuration});
   }
   void add_conflict(const std::string& origin, std::string text, std::string remedy) {
-    errors.push_back({std::move(text), origin, "", std::move(remedy), "VOW-1001"});
+    errors.push_back({std::move(text), origin, "", std::move(remedy), codes::invalid_configuration});
   }
 
   // Returns false if the table has an unknown field. Other errors would then only be its consequences.
@@ -153,7 +155,7 @@ class AgentConfigReader {
       errors.push_back({"cannot use an SQLite database", table.fields.at("url").origin,
                         "the agent writes, and two writing processes can corrupt the database",
                         "For messages, create a vow::relay in the C++ service that publishes them.",
-                        "VOW-5083"});
+                        codes::outbox_in_sqlite});
       return;
     }
     if (url->redacted != table.value("url")) {

@@ -12,6 +12,7 @@
 #include <Poco/ThreadPool.h>
 #include <fmt/format.h>
 
+#include "common/errors/codes.h"
 #include "common/http/metrics_text.h"
 
 #include "vow/error.h"
@@ -130,7 +131,7 @@ Poco::Net::ServerSocket monitor_socket(const Endpoint& address) {
     listener.listen();
     return listener;
   } catch (const Poco::Exception& failure) {
-    throw error({.code = "VOW-1010",
+    throw error({.code = codes::cannot_listen,
                  .message = fmt::format("cannot listen on {}: {}", to_string(address), failure.displayText()),
                  .remedy = "Choose another address for `listen`, or stop the process that uses it.",
                  .xid = {}});

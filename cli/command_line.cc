@@ -10,6 +10,7 @@
 #include "cli/commands/config_flags.h"
 #include "cli/commands/flags.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 
 namespace vow::cli {
 namespace {
@@ -59,9 +60,10 @@ Diagnostic usage_error(const CLI::App& app, const CLI::ParseError& error) {
     const auto subcommands = subcommand_names(*deepest);
     if (!subcommands.empty()) {
       return {"missing subcommand", name, "",
-              fmt::format("Available subcommands: {}. {}", fmt::join(subcommands, ", "), help), "VOW-4005"};
+              fmt::format("Available subcommands: {}. {}", fmt::join(subcommands, ", "), help),
+              codes::invalid_arguments};
     }
-    return {error.what(), name, "", help, "VOW-4005"};
+    return {error.what(), name, "", help, codes::invalid_arguments};
   }
 
   const std::string& argument = unparsed.front();
@@ -72,7 +74,7 @@ Diagnostic usage_error(const CLI::App& app, const CLI::ParseError& error) {
   // Never suggest an admin action, which the user might then run without having meant it.
   const bool is_safe = suggestion && (is_flag || !is_admin_action(*deepest->get_subcommand(*suggestion)));
   return {fmt::format("unrecognized argument '{}'", argument), name, "",
-          is_safe ? fmt::format("Did you mean {}? {}", *suggestion, help) : help, "VOW-4005"};
+          is_safe ? fmt::format("Did you mean {}? {}", *suggestion, help) : help, codes::invalid_arguments};
 }
 
 // Adds the global flags and returns --output. Subcommands pass unknown flags up to `app`, so global flags are

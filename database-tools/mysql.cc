@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "common/errors/codes.h"
 #include "database-tools/participant_database.h"
 #include "participant-sdk/cpp/databases/mysql/check.h"
 #include "participant-sdk/cpp/databases/mysql/server.h"
@@ -33,7 +34,7 @@ MYSQL* connect_to_mysql(const DatabaseUrl& url) {
 bool is_mysql_replica(const sql::RunFunction& run) {
   const std::optional<bool> is_replica = mysql::is_replica(run);
   if (!is_replica) {
-    throw misuse({.code = "VOW-5133",
+    throw misuse({.code = codes::database_read_only,
                   .message = "this user cannot see whether the server is a replica",
                   .remedy =
                       "GRANT SELECT ON performance_schema.replication_applier_status TO the user, or on "

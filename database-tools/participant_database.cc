@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "common/errors/codes.h"
 #include "common/types/xid.h"
 #include "database-tools/seata_branches.h"
 #include "participant-sdk/cpp/databases/sql/branch_table.h"
@@ -207,7 +208,7 @@ ServerReply query_server(const sql::connect_function& connect, const std::string
 }
 
 misuse writable_replica() {
-  return misuse({.code = "VOW-5133",
+  return misuse({.code = codes::database_read_only,
                  .message = "the database is a replica, although it accepts writes",
                  .remedy = "correct the url, or remove the replication from a promoted server; for the "
                            "active server of a circular replication, set allow_replica = true",

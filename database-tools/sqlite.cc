@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "common/errors/codes.h"
 #include "database-tools/participant_database.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
 #include "participant-sdk/cpp/databases/sqlite/adapter/check.h"
@@ -30,7 +31,7 @@ class Connection {
     Handle handle(opened, sqlite3_close);
     if (result != SQLITE_OK) {
       throw error(
-          {.code = "VOW-5151",
+          {.code = codes::sqlite_cannot_open_file,
            .message = "SQLite cannot open " + path + ": " + sqlite3_errmsg(opened),
            .remedy = "check the path, and that this user can read and write the file and its directory",
            .xid = {}});
@@ -91,7 +92,7 @@ class SqliteDatabase final : public ParticipantDatabase {
       sqlite::run_script(connection.get(), "PRAGMA locking_mode = EXCLUSIVE; " + statement);
     } catch (const sqlite::EngineError& cause) {
       if (!cause.is_busy()) throw;
-      throw error({.code = "VOW-5083",
+      throw error({.code = codes::outbox_in_sqlite,
                    .message = "another process has the SQLite database open",
                    .remedy = "stop the service, repeat this command, and start the service again",
                    .xid = {}});

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "participant-sdk/cpp/support/errors.h"
 
 namespace vow::agent {
@@ -15,7 +16,7 @@ constexpr std::chrono::seconds withdrawal_delay{5};
 constexpr std::chrono::seconds binlog_search_interval{5};
 
 bool is_about_binlog_tools(const finding& item) {
-  return item.code == mysql::working_tables_code || item.code == mysql::unknown_readers_code;
+  return item.code == codes::gh_ost_or_spirit || item.code == codes::unknown_reader_of_the_binary_log;
 }
 
 // Returns true if the finding prevents serving. Without prepared transactions, the agent still has tables to
@@ -23,7 +24,7 @@ bool is_about_binlog_tools(const finding& item) {
 bool prevents_serving(const finding& item) {
   if (is_about_binlog_tools(item)) return false;  // Unfinished branches would not make a cut-over safer.
   if (!item.missing_table.empty()) return item.level != severity::info;  // This user cannot create it.
-  return item.level == severity::error && item.code != "VOW-5114";
+  return item.level == severity::error && item.code != codes::postgresql_max_prepared_transactions;
 }
 
 // Returns true if the finding should be logged when the database opens.
@@ -32,7 +33,7 @@ bool deserves_warning(const finding& item) {
   if (is_about_binlog_tools(item)) return item.level == severity::info;
 
   // An agent holds no locks of its own, so it does not need the privilege to detect deadlocks.
-  return item.level != severity::info && item.code != "VOW-5127";
+  return item.level != severity::info && item.code != codes::database_access_denied;
 }
 
 }  // namespace

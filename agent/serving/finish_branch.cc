@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "agent/serving/served_database.h"
+#include "common/errors/codes.h"
 #include "common/types/xid.h"
 
 namespace vow::agent {
@@ -55,7 +56,7 @@ void ServedDatabase::finish_missing_branch(const preparation& id, bool commits) 
   const std::int64_t table_id = monitor_.condition().table_id;
   if (!is_confirmed_by_leader(id, table_id) && !tables_.has_marker(id)) {
     throw error(
-        {.code = "VOW-5170",
+        {.code = codes::agent_in_the_wrong_database,
          .message = fmt::format(
              "{} is not prepared in {}, and no participant of {} has reported that database: {}", id.name(),
              url_, name_, commits ? "it is elsewhere, or lost" : "its rollback cannot be confirmed"),

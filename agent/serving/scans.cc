@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "agent/serving/served_database.h"
+#include "common/errors/codes.h"
 #include "participant-sdk/cpp/support/errors.h"
 
 namespace vow::agent {
@@ -64,7 +65,7 @@ void ServedDatabase::on_scan(std::uint32_t cluster_id, std::int64_t table_id,
 
   if (response->wrong_database) {
     const error cause(
-        {.code = "VOW-5170",
+        {.code = codes::agent_in_the_wrong_database,
          .message = fmt::format(
              "cluster {} knows this resource in another database, or with another vow_branch", cluster_id),
          .remedy = fmt::format("correct the url; or, if the resource has moved here or vow_branch was "

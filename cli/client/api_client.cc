@@ -13,6 +13,7 @@
 
 #include "cli/client/addresses.h"
 #include "cli/errors/catalog.h"
+#include "common/errors/codes.h"
 #include "common/json/text.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/client.h"
@@ -63,7 +64,7 @@ std::string remedy_for(wire::ErrorCode::type code) {
 
 CommandFailed outcome_unknown(const std::string& error_prefix, const std::string& node,
                               const std::string& cause) {
-  return CommandFailed({error_prefix, node, cause, remedy_for(wire::ErrorCode::unknown), "VOW-4003"},
+  return CommandFailed({error_prefix, node, cause, remedy_for(wire::ErrorCode::unknown), codes::no_response},
                        Exit::unknown);
 }
 
@@ -71,14 +72,14 @@ CommandFailed rejection(const std::string& error_prefix, const std::string& node
                         const std::optional<wire::Error>& api_error) {
   if (!api_error) {
     return CommandFailed(
-        {error_prefix, node, fmt::format("unexpected HTTP status {}", status), "", "VOW-4004"});
+        {error_prefix, node, fmt::format("unexpected HTTP status {}", status), "", codes::invalid_response});
   }
 
   const std::string code = to_string(api_error->code);
   // The verdict VOW-2010 has the same name.
   const Explanation* entry =
-      find_explanation(api_error->code == wire::ErrorCode::wrong_cluster ? "VOW-3011" : code);
-  const std::string catalog_code = entry == nullptr ? "VOW-4004" : std::string(entry->code);
+      find_explanation(api_error->code == wire::ErrorCode::wrong_cluster ? codes::api_wrong_cluster : code);
+  const std::string catalog_code = entry == nullptr ? codes::invalid_response : std::string(entry->code);
   const std::string& cause = api_error->message.empty() ? code : api_error->message;
   const Exit exit = api_error->code == wire::ErrorCode::unknown ? Exit::unknown : Exit::error;
   return CommandFailed({error_prefix, node, cause, remedy_for(api_error->code), catalog_code}, exit);
@@ -98,7 +99,7 @@ CommandFailed no_node_reachable(const std::string& error_prefix, bool uses_tls,
           : "Check --endpoints, or start a local node with `vow serve --dev`. If the node uses TLS, set "
             "VOW_CA_FILE.";
   return CommandFailed({error_prefix, "", fmt::format("no node is reachable: {}", fmt::join(lines, "; ")),
-                        remedy, "VOW-4001"});
+                        remedy, codes::no_node_reachable});
 }
 
 // Returns an address that the responding node advertises for itself.
@@ -291,7 +292,7 @@ std::pair<std::string, Endpoint> Client::send(const std::vector<Endpoint>& nodes
     if (response->status == 400 && !options_.credentials.tls && !parse_json(response->body)) {
       throw CommandFailed({error_prefix, url(node), "the node requires TLS",
                            "Set VOW_CA_FILE, and VOW_CERT_FILE with VOW_KEY_FILE, or VOW_TOKEN.",
-                           "VOW-3008"});
+                           codes::api_unauthenticated});
     }
 
     const auto api_error = parse_error_response(response->body);
@@ -312,7 +313,7 @@ std::pair<std::string, Endpoint> Client::send(const std::vector<Endpoint>& nodes
 
 std::vector<Endpoint> Client::client_addresses(const std::string& error_prefix) const {
   std::vector<Endpoint> addresses;
-  Diagnostic failure{error_prefix, "", "", "See `vow cluster status`.", "VOW-4001"};
+  Diagnostic failure{error_prefix, "", "", "See `vow cluster status`.", codes::no_node_reachable};
   for (NodeAddress& address : endpoints_) {
     detect_protocol(address);
     if (address.protocol != NodeAddress::Protocol::http) {

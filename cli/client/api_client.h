@@ -13,6 +13,7 @@
 #include "cli/errors/error.h"
 #include "cli/format/json.h"
 #include "common/base/endpoint.h"
+#include "common/errors/codes.h"
 #include "common/rpc/credentials.h"
 #include "coordinator/api/calls/json.h"
 #include "thrift/gen/client/calls.h"
@@ -99,12 +100,13 @@ class Client {
     Reply<Response> reply{{}, parse_json(body), node};
     if (!reply.json) {
       throw CommandFailed({error_prefix, url(node), "the response is not a JSON object",
-                           "Check that this is the HTTP address of a Vow node.", "VOW-4004"});
+                           "Check that this is the HTTP address of a Vow node.", codes::invalid_response});
     }
     if (api::ValidationError parse_error;
         !api::from_json<api::ParseMode::lenient>(*json::Text::parse_body(body), reply.body, parse_error)) {
       throw CommandFailed({error_prefix, to_string(node), parse_error.text(),
-                           "Check that this binary and the server have compatible versions.", "VOW-4004"});
+                           "Check that this binary and the server have compatible versions.",
+                           codes::invalid_response});
     }
     return reply;
   }

@@ -8,6 +8,8 @@
 #include <pwd.h>
 #include <unistd.h>
 
+#include "common/errors/codes.h"
+
 #include "vow/client.h"
 
 namespace vow::cli {
@@ -15,7 +17,7 @@ namespace {
 
 CommandFailed invalid_endpoints(const Context& context, const AddressError& error) {
   return CommandFailed({error.message, context.endpoints.empty() ? "VOW_ENDPOINTS" : "--endpoints", "",
-                        error.remedy, "VOW-4005"});
+                        error.remedy, codes::invalid_arguments});
 }
 
 std::string cluster_names(const std::vector<ClusterEndpoints>& clusters) {
@@ -37,7 +39,7 @@ std::vector<ClusterEndpoints> selected_endpoints(const Context& context) {
                                  ? "Name the clusters: --endpoints 'a=HOST,HOST;b=HOST,HOST'."
                                  : fmt::format("Use one of: {}.", cluster_names(*all));
   throw CommandFailed({fmt::format("the endpoints have no cluster named '{}'", context.cluster), "--cluster",
-                       "", remedy, "VOW-4005"});
+                       "", remedy, codes::invalid_arguments});
 }
 
 // Loads the credentials from the flags, or else from the environment.
@@ -56,7 +58,7 @@ rpc::Credentials load_client_credentials(const Context& context, bool requires_t
   if (!credentials) {
     throw CommandFailed({"cannot load the credentials", "", credentials.error(),
                          "Check VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE and VOW_TOKEN, or their flags.",
-                         "VOW-1015"});
+                         codes::invalid_certificate_or_secret});
   }
   return *credentials;
 }
@@ -73,7 +75,7 @@ Client Context::client() const {
   if (listed.size() > 1) {
     throw CommandFailed({"this subcommand requires --cluster", "", "the endpoints list several clusters",
                          fmt::format("Add --cluster NAME, with one of: {}.", cluster_names(listed)),
-                         "VOW-4005"});
+                         codes::invalid_arguments});
   }
 
   const std::string& endpoint_list = listed.front().addresses;
@@ -108,7 +110,7 @@ void Context::require_reason(const std::string& action) const {
   if (reason.find_first_not_of(" \t") != std::string::npos) return;
   throw CommandFailed({fmt::format("cannot {} without a reason", action), "--reason",
                        "admin actions are logged with the operator's name and reason",
-                       "Add --reason \"...\".", "VOW-4005"});
+                       "Add --reason \"...\".", codes::invalid_arguments});
 }
 
 void Context::print(const json::Value& value, const std::string& text) const {

@@ -12,6 +12,7 @@
 #include "cli/format/cluster.h"
 #include "cli/format/time.h"
 #include "cli/format/tx.h"
+#include "common/errors/codes.h"
 #include "coordinator/history/search.h"
 
 namespace vow::cli {
@@ -102,7 +103,7 @@ Reply<Info> find_with_history(const Context& context, ApiCall<Request, Info> sho
     found = client.call_leader(fmt::format("cannot show {} {}", to_string(kind), id), show, request);
     if (is_complete(found->body)) return *found;
   } catch (const CommandFailed& failed) {
-    if (failed.diagnostic().code != not_found_code) throw;
+    if (failed.diagnostic().code != codes::api_not_found) throw;
     not_found = std::current_exception();
   }
 
@@ -160,7 +161,7 @@ HistoryResult query_history(const Client& client, const std::string& error_prefi
   if (responses.empty()) {
     throw CommandFailed({error_prefix, "",
                          result.warnings.empty() ? "the cluster has no members" : result.warnings.front(),
-                         "See `vow cluster status`.", "VOW-4001"});
+                         "See `vow cluster status`.", codes::no_node_reachable});
   }
 
   warn_about_gaps(responses, result);

@@ -11,6 +11,7 @@
 #include "cli/format/cluster.h"
 #include "cli/format/table.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 
 namespace vow::cli {
 namespace {
@@ -37,7 +38,7 @@ std::string parse_suffix(std::string_view input) {
 CommandFailed ambiguous(const std::string& input, const std::vector<std::string>& candidates) {
   return CommandFailed({fmt::format("'{}' is ambiguous", input), "",
                         fmt::format("it matches {}", fmt::join(candidates, ", ")),
-                        "Repeat the command with the full ID.", "VOW-4005"});
+                        "Repeat the command with the full ID.", codes::invalid_arguments});
 }
 
 struct SuffixMatch {
@@ -107,7 +108,7 @@ ResolvedId resolve_suffix(const Context& context, const std::string& input, IdUs
         {fmt::format("'{}' is not a {} ID", input, to_string(kind)), "",
          "expected a full ID or at least its last 4 characters",
          fmt::format("`vow {} list` shows the IDs.", kind == wire::HistoryKind::saga ? "saga" : "tx"),
-         "VOW-4005"});
+         codes::invalid_arguments});
   }
 
   // Search every cluster. If there are several, one that fails only makes the search incomplete.
@@ -132,15 +133,15 @@ ResolvedId resolve_suffix(const Context& context, const std::string& input, IdUs
   if (candidates.empty()) {
     throw CommandFailed({error_prefix, "",
                          fmt::format("no recent {} has an ID that ends with it", to_string(kind)),
-                         "Use the full ID.", not_found_code});
+                         "Use the full ID.", codes::api_not_found});
   }
 
   // Reject an admin action after an incomplete search, which may have missed the entry that the operator
   // meant. The action would then change another one.
   if (use == IdUse::admin_action && !is_exhaustive) {
-    throw CommandFailed({error_prefix, "",
-                         fmt::format("it matches {}, but the search was incomplete", candidates.front()),
-                         "Nothing was changed. Repeat the command with the full ID.", "VOW-4005"});
+    throw CommandFailed(
+        {error_prefix, "", fmt::format("it matches {}, but the search was incomplete", candidates.front()),
+         "Nothing was changed. Repeat the command with the full ID.", codes::invalid_arguments});
   }
   return {matches.begin()->first, matches.begin()->second.owner};
 }
@@ -181,7 +182,7 @@ wire::MemberInfo resolve_member(const Client& client, const std::string& input) 
   if (candidates.size() > 1) throw ambiguous(input, candidates);
   if (api::is_node(found.node)) return found;
   throw CommandFailed({fmt::format("no member has the ID or name '{}'", input), "", "",
-                       "`vow cluster members` lists them.", "VOW-4005"});
+                       "`vow cluster members` lists them.", codes::invalid_arguments});
 }
 
 }  // namespace vow::cli

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/types/generated_key.h"
 #include "common/types/xid.h"
 
@@ -37,7 +38,8 @@ std::optional<Context> first_cluster(const Context& context, std::vector<std::st
 
 CommandFailed routing_error(const std::string& error_prefix, const std::vector<std::string>& skipped) {
   return CommandFailed({error_prefix, "", fmt::format("{}", fmt::join(skipped, "; ")),
-                        "List that cluster in --endpoints, and check that it is running.", "VOW-4007"});
+                        "List that cluster in --endpoints, and check that it is running.",
+                        codes::cluster_not_found});
 }
 
 bool has_named_clusters(const Context& context) { return !context.clusters().front().cluster.empty(); }
@@ -54,7 +56,8 @@ std::uint32_t configured_home_id(const Context& context) {
   const auto id = parse_number(text);
   if (id && *id <= UINT32_MAX) return static_cast<std::uint32_t>(*id);
   throw CommandFailed({fmt::format("'{}' is not a cluster ID", text), "VOW_CLUSTER_ID", "",
-                       "Use the ID that `vow cluster status` shows for the home cluster.", "VOW-4005"});
+                       "Use the ID that `vow cluster status` shows for the home cluster.",
+                       codes::invalid_arguments});
 }
 
 // Returns the home on which all clusters agree. A cluster that does not respond may be a second home, which
@@ -71,14 +74,15 @@ std::int64_t agreed_home_id(const Context& context) {
     });
     if (!responded) {
       throw CommandFailed({"cannot confirm that all clusters have the same home", "", skipped.front(),
-                           "Set VOW_CLUSTER_ID to the ID of the home cluster.", "VOW-4007"});
+                           "Set VOW_CLUSTER_ID to the ID of the home cluster.", codes::cluster_not_found});
     }
 
     if (home_id != 0 && home_id != reported) {
       throw CommandFailed({"the clusters disagree about their home", "",
                            fmt::format("cluster {} has the home {}, but another has the home {}",
                                        cluster.cluster, reported, home_id),
-                           "List only clusters with the same home, or set VOW_CLUSTER_ID.", "VOW-4007"});
+                           "List only clusters with the same home, or set VOW_CLUSTER_ID.",
+                           codes::cluster_not_found});
     }
     home_id = reported;
   }

@@ -11,6 +11,7 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 
 namespace vow::cli {
 namespace {
@@ -138,7 +139,7 @@ using DeclaredGrants = std::map<std::string, wire::SetGrantRequest>;
 CommandFailed invalid_grants_error(const std::string& file, const std::string& cause) {
   return CommandFailed({"cannot apply the grants", file, sanitize(cause),
                         "Nothing was changed. See docs/operate/security/access-control.md for the format.",
-                        "VOW-4005"});
+                        codes::invalid_arguments});
 }
 
 // Validates one entry of the file by the rules of the server. Returns its request, or an error message.

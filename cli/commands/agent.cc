@@ -14,6 +14,7 @@
 #include "cli/commands/config_flags.h"
 #include "cli/databases/database_flags.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/process/log.h"
 #include "common/process/setting_values.h"
 #include "coordinator/server/fd_limits.h"
@@ -69,7 +70,7 @@ std::optional<std::vector<std::string>> await_agent_endpoints(const Context& con
       return agent_endpoints(context);
     } catch (const CommandFailed& failed) {
       const std::string& code = failed.diagnostic().code;
-      if (code != "VOW-4001" && code != "VOW-4003") throw;
+      if (code != codes::no_node_reachable && code != codes::no_response) throw;
       server::log(server::LogLevel::warning,
                   fmt::format("{} ({})", failed.diagnostic().full_message(), code));
     }
@@ -83,7 +84,7 @@ client_options agent_client_options(const Context& context, std::vector<std::str
   const auto cluster_id = id_text.empty() ? std::optional<std::uint64_t>(0) : parse_number(id_text);
   if (!cluster_id || *cluster_id > UINT32_MAX) {
     throw CommandFailed({"invalid cluster ID", "VOW_CLUSTER_ID", "",
-                         "Use the number that `vow cluster members` shows.", "VOW-4005"});
+                         "Use the number that `vow cluster members` shows.", codes::invalid_arguments});
   }
 
   client_options options = context.clusters().front().sdk_options();

@@ -9,6 +9,7 @@
 
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
+#include "common/errors/codes.h"
 #include "common/net/socket.h"
 #include "common/tls/certificate.h"
 #include "common/tls/context.h"
@@ -29,7 +30,8 @@ struct CertFlags {
 };
 
 [[noreturn]] void fail_cert(std::string message, std::string file, std::string cause, std::string remedy) {
-  throw CommandFailed({std::move(message), std::move(file), std::move(cause), std::move(remedy), "VOW-1015"});
+  throw CommandFailed({std::move(message), std::move(file), std::move(cause), std::move(remedy),
+                       codes::invalid_certificate_or_secret});
 }
 
 std::string read_pem(const std::string& path) {

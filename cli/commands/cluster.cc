@@ -15,6 +15,7 @@
 #include "cli/errors/catalog.h"
 #include "cli/format/table.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 
 namespace vow::cli {
 namespace {
@@ -30,7 +31,7 @@ struct ClusterFlags {
 
 // Returns true for the errors that go away while a cluster starts or elects a leader.
 bool is_transient_at_startup(const Diagnostic& error) {
-  return error.code == "VOW-4001" || error.code == "VOW-4003" ||
+  return error.code == codes::no_node_reachable || error.code == codes::no_response ||
          error.code == find_explanation("not_ready")->code ||
          error.code == find_explanation("not_leader")->code;
 }
@@ -55,7 +56,7 @@ void wait_until_unblocked(const Context& context, std::chrono::milliseconds time
       throw CommandFailed(
           {error_prefix, "", "timed out: " + reason,
            "Fix the cause, then repeat the command. See `vow cluster members` and the nodes' /readyz.",
-           "VOW-1019"});
+           codes::membership_change_timed_out});
     }
     if (reason != previous && !context.as_json()) fmt::print(context.err, "Waiting: {}\n", sanitize(reason));
     previous = reason;
@@ -166,7 +167,7 @@ Exit finalize(const Context& context, const ClusterFlags&) {
 std::string checked_address(const char* flag, const std::string& address) {
   if (api::is_address(address)) return address;
   throw CommandFailed({fmt::format("invalid address '{}'", address), flag,
-                       "expected a HOST:PORT that other members can reach", "", "VOW-4005"});
+                       "expected a HOST:PORT that other members can reach", "", codes::invalid_arguments});
 }
 
 std::vector<std::string> checked_addresses(const char* flag, const std::string& list) {
@@ -220,7 +221,7 @@ Exit add(const Context& context, const ClusterFlags& flags) {
   if (!api::is_node(flags.node)) {
     throw CommandFailed({fmt::format("invalid node ID '{}'", flags.node), "",
                          "expected the number that the node generated for its data directory",
-                         "An empty node shows its ID in its log and at /readyz.", "VOW-4005"});
+                         "An empty node shows its ID in its log and at /readyz.", codes::invalid_arguments});
   }
 
   auto request = context.admin_request<wire::AddMemberRequest>("add a member");

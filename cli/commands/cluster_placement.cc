@@ -13,6 +13,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 
 namespace vow::cli {
 namespace {
@@ -25,7 +26,7 @@ std::set<std::string> served_resources(const Client& client) {
   if (!reply->is_leader) {
     throw CommandFailed({cannot_activate, to_string(reply.node),
                          "no leader responded with the served resources", "See `vow cluster status`.",
-                         "VOW-3002"});
+                         codes::api_not_ready});
   }
 
   std::set<std::string> names;
@@ -54,7 +55,8 @@ void require_resources_of_home(const Context& context, const Client& client) {
       {cannot_activate, "",
        sanitize(fmt::format("these resources and steps are served on its home, but not on it: {}",
                             fmt::join(missing, ", "))),
-       "Add the cluster to the endpoints of their services and restart them, or pass --force.", "VOW-4008"});
+       "Add the cluster to the endpoints of their services and restart them, or pass --force.",
+       codes::resources_not_served});
 }
 
 Exit run_drain_command(const Context& context) {

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "common/errors/codes.h"
 #include "coordinator/server/config/config_keys.h"
 
 namespace vow::cli {
@@ -25,7 +26,8 @@ std::vector<config::RawSetting> settings_from_flags(const ConfigFlags& flags) {
     if (equals == std::string::npos) {
       throw CommandFailed({fmt::format("invalid value '{}'", policy), "--delivery.policy",
                            "expected RESOURCE=POLICY",
-                           "Use --delivery.default_policy to set the policy for all resources.", "VOW-1001"});
+                           "Use --delivery.default_policy to set the policy for all resources.",
+                           codes::invalid_configuration});
     }
     settings.push_back(
         {"delivery.policy." + policy.substr(0, equals), policy.substr(equals + 1), "--delivery.policy"});
@@ -36,7 +38,7 @@ std::vector<config::RawSetting> settings_from_flags(const ConfigFlags& flags) {
     if (equals == std::string::npos) {
       throw CommandFailed({"invalid value", "--services", "expected NAME.SETTING=VALUE",
                            "Write, for example, --services payments.url=https://payments.example.",
-                           "VOW-1001"});
+                           codes::invalid_configuration});
     }
     settings.push_back({"services." + setting.substr(0, equals), setting.substr(equals + 1), "--services"});
   }
@@ -77,7 +79,7 @@ config::ParsedSettings read_config_file(const std::string& path) {
   std::error_code ignored;
   if (!file || std::filesystem::is_directory(path, ignored)) {
     throw CommandFailed({"cannot read the configuration file", path, "it is not a readable file",
-                         "Check --config and VOW_CONFIG.", "VOW-1001"});
+                         "Check --config and VOW_CONFIG.", codes::invalid_configuration});
   }
   return config::parse_config_file(std::string(std::istreambuf_iterator<char>(file), {}), path);
 }

@@ -7,6 +7,7 @@
 #include "cli/commands/flags.h"
 #include "cli/errors/catalog.h"
 #include "cli/format/table.h"
+#include "common/errors/codes.h"
 #include "common/errors/did_you_mean.h"
 
 namespace vow::cli {
@@ -28,14 +29,15 @@ std::string explanation_text(const Explanation& entry) {
 const Explanation& find_or_fail(std::string_view code) {
   if (const Explanation* entry = find_explanation(code)) return *entry;
 
-  std::vector<std::string> codes;
+  std::vector<std::string> candidates;
   for (const Explanation& item : explanations()) {
-    codes.emplace_back(item.code);
-    codes.emplace_back(item.name);
+    candidates.emplace_back(item.code);
+    candidates.emplace_back(item.name);
   }
-  throw CommandFailed({fmt::format("unknown error code '{}'", code), "", "",
-                       fmt::format("Did you mean {}? `vow explain` lists all codes.", nearest(code, codes)),
-                       "VOW-4005"});
+  throw CommandFailed(
+      {fmt::format("unknown error code '{}'", code), "", "",
+       fmt::format("Did you mean {}? `vow explain` lists all codes.", nearest(code, candidates)),
+       codes::invalid_arguments});
 }
 
 Exit explain_all(const Context& context) {

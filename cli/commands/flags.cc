@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "common/base/units.h"
+#include "common/errors/codes.h"
 #include "common/json/text.h"
 
 namespace vow::cli {
@@ -36,7 +37,7 @@ std::chrono::milliseconds parse_duration_flag(const char* flag, const std::strin
   const auto ms = parse_duration_ms(text);
   if (!ms) {
     throw CommandFailed({fmt::format("invalid {} value '{}'", flag, text), flag,
-                         "expected a duration such as 10s", "", "VOW-4005"});
+                         "expected a duration such as 10s", "", codes::invalid_arguments});
   }
   return std::chrono::milliseconds(*ms);
 }
@@ -45,7 +46,7 @@ std::string checked_json(const char* flag, const std::string& text) {
   const auto value = json::Text::parse(text);
   if (value) return text;
   throw CommandFailed({fmt::format("{} is not valid JSON: {}", flag, value.error()), flag,
-                       "a JSON string needs its own quotes, as in '\"Oslo\"'", "", "VOW-4005"});
+                       "a JSON string needs its own quotes, as in '\"Oslo\"'", "", codes::invalid_arguments});
 }
 
 std::optional<std::string> read_input(const std::string& path) {

@@ -11,6 +11,7 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 
 #include "vow/client.h"
 
@@ -98,7 +99,7 @@ std::vector<std::string> client_addresses(const Context& context, const std::str
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
   throw CommandFailed(
-      {error_prefix, "", "the cluster has no leader", "See `vow cluster status`.", "VOW-3002"});
+      {error_prefix, "", "the cluster has no leader", "See `vow cluster status`.", codes::api_not_ready});
 }
 
 // Returns the options of an SDK client for the home cluster, with the credentials of the command line.
@@ -115,8 +116,8 @@ client_options lock_client_options(const Context& context, const LockFlags& flag
 
 Exit run_with_lock(const Context& context, const LockFlags& flags) {
   if (context.command.empty()) {
-    throw CommandFailed(
-        {"missing command", "vow lock run", "", "Usage: vow lock run NAME -- COMMAND", "VOW-4005"});
+    throw CommandFailed({"missing command", "vow lock run", "", "Usage: vow lock run NAME -- COMMAND",
+                         codes::invalid_arguments});
   }
 
   const std::string error_prefix = "cannot acquire lock " + flags.name;
@@ -145,7 +146,7 @@ Exit run_with_lock(const Context& context, const LockFlags& flags) {
   throw CommandFailed(
       {fmt::format("lock {} was lost and {} was terminated", flags.name, context.command.front()), "",
        "the lease was not renewed in time, or an operator revoked the lock",
-       "Check how far the command got before running it again.", "VOW-5043"},
+       "Check how far the command got before running it again.", codes::lock_lost},
       exit_lock_lost);
 }
 

@@ -15,14 +15,16 @@
 #include <unistd.h>
 
 #include "cli/errors/error.h"
+#include "common/errors/codes.h"
 
 namespace vow::cli {
 namespace {
 
 CommandFailed cannot_run(const std::string& program, int error_number) {
   // As in a shell, 127 means that the program was not found, and 126 that it cannot be executed.
-  return CommandFailed({"cannot run " + program, "", std::strerror(error_number), "", "VOW-4005"},
-                       static_cast<Exit>(error_number == ENOENT ? 127 : 126));
+  return CommandFailed(
+      {"cannot run " + program, "", std::strerror(error_number), "", codes::invalid_arguments},
+      static_cast<Exit>(error_number == ENOENT ? 127 : 126));
 }
 
 // A child process that kills the command if this process dies or stalls.

@@ -12,6 +12,7 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/types/outbox_error.h"
 #include "database-tools/participant_database.h"
 #include "relay/outbox/binding.h"
@@ -205,7 +206,7 @@ void reject_if_awaiting_branches(const OutboxEntry& entry) {
   throw CommandFailed({fmt::format("cannot drop message {}", vow::quoted(entry.id)), "",
                        "it is valid, and only waits for the other branches of its transaction",
                        fmt::format("Find the unfinished branch with `vow tx show {}`.", sanitize(entry.xid)),
-                       "VOW-4045"});
+                       codes::message_not_dropped});
 }
 
 // Returns the deleted row, or nothing if the outbox does not have the message.
@@ -249,7 +250,7 @@ Exit drop_message(const Context& context, const OutboxFlags& flags) {
 
   throw CommandFailed({fmt::format("cannot drop message {}", vow::quoted(flags.id)), "",
                        "it is not in the outbox", "It may have been delivered. See `vow outbox list`.",
-                       "VOW-4045"});
+                       codes::message_not_dropped});
 }
 
 // Returns the ID of the cluster that grants the relays' locks.
@@ -272,7 +273,8 @@ Exit bind_outbox(const Context& context, const OutboxFlags& flags) {
         with_database("read the outbox", *target, [&] { return read_outbox(*target, 0); });
     if (!before.has_table) {
       throw CommandFailed({"cannot bind the outbox", url, "the database has no table vow_outbox",
-                           "Check the URL, or create the table with `vow doctor --fix`.", "VOW-4045"});
+                           "Check the URL, or create the table with `vow doctor --fix`.",
+                           codes::message_not_dropped});
     }
     with_database("bind the outbox", *target,
                   [&] { binding_rows(*target).bind(cluster_id, /*is_development=*/false); });

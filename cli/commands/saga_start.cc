@@ -16,6 +16,7 @@
 #include "cli/format/time.h"
 #include "common/base/random.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/json/text.h"
 #include "common/types/generated_key.h"
 #include "common/types/wire_states.h"
@@ -49,7 +50,7 @@ struct SignalFlags {
 std::string read_definition(const std::string& file) {
   if (const auto text = read_input(file)) return *text;
   throw CommandFailed({fmt::format("cannot read {}", file), "",
-                       "expected a readable file with a saga definition", "", "VOW-4005"});
+                       "expected a readable file with a saga definition", "", codes::invalid_arguments});
 }
 
 // Validates a saga definition offline. Only the coordinator knows the services and the allowed hosts.
@@ -69,8 +70,8 @@ bool is_transient_saga_failure(const CommandFailed& failed, bool may_have_effect
   if (failed.exit() == Exit::unknown) return true;
 
   const std::string& code = failed.diagnostic().code;
-  if (code == "VOW-4001") return may_have_effect;  // no node is reachable
-  return code == "VOW-3001" || code == "VOW-3002" || code == "VOW-3003";
+  if (code == codes::no_node_reachable) return may_have_effect;  // no node is reachable
+  return code == codes::api_not_leader || code == codes::api_not_ready || code == codes::api_overloaded;
 }
 
 // Repeats an idempotent call until `deadline` while it fails transiently, and reports the first failure. An

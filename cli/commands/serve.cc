@@ -5,6 +5,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/config_flags.h"
 #include "cli/databases/database_flags.h"
+#include "common/errors/codes.h"
 
 namespace vow::cli {
 namespace {
@@ -12,7 +13,8 @@ namespace {
 agent::AgentConfig embedded_agent_config(const Context& context, const DatabaseFlags& flags) {
   const auto invalid = [](const std::string& cause) {
     return CommandFailed({"invalid value", "--db", cause,
-                          "Write, for example, --db orders-db=postgresql://localhost/orders.", "VOW-4005"});
+                          "Write, for example, --db orders-db=postgresql://localhost/orders.",
+                          codes::invalid_arguments});
   };
 
   agent::AgentConfig settings;
@@ -35,7 +37,8 @@ agent::AgentConfig embedded_agent_config(const Context& context, const DatabaseF
 void embed_agent(const Context& context, const DatabaseFlags& flags, server::ServeConfig& config) {
   if (!config.dev) {
     throw CommandFailed({"--db requires --dev", "", "a production node must not hold database credentials",
-                         "Run `vow agent` beside the databases; see docs/operate/agent.md.", "VOW-4005"});
+                         "Run `vow agent` beside the databases; see docs/operate/agent.md.",
+                         codes::invalid_arguments});
   }
 
   const agent::AgentConfig settings = embedded_agent_config(context, flags);
@@ -54,7 +57,7 @@ Exit run_server(const Context& context, const ConfigFlags& flags, const Database
   if (config.node.data.empty()) {
     throw CommandFailed({"node.data is not set", "", "the node needs a data directory",
                          "Set it to a directory on persistent storage, or use `vow serve --dev`.",
-                         "VOW-1001"});
+                         codes::invalid_configuration});
   }
   return static_cast<Exit>(serve(config));
 }

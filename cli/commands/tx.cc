@@ -17,6 +17,7 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/types/wire_states.h"
 
 namespace vow::cli {
@@ -135,16 +136,16 @@ CommandFailed rollback_error(const std::string& error_prefix, const std::string&
                              const wire::TransactionResponse& response) {
   const std::string remedy = "See: vow tx show " + xid;
   if (response.reason == wire::Reason::history_lost) {
-    return CommandFailed(
-        {error_prefix, "", "a restore has lost its outcome", "See: vow recover resolve", "VOW-2117"});
+    return CommandFailed({error_prefix, "", "a restore has lost its outcome", "See: vow recover resolve",
+                          codes::history_lost});
   }
 
   switch (response.verdict) {
     case wire::Verdict::committed:
-      return CommandFailed({error_prefix, "", "it is already committed", remedy, "VOW-3004"});
+      return CommandFailed({error_prefix, "", "it is already committed", remedy, codes::api_invalid});
     case wire::Verdict::nothing_to_commit:
       return CommandFailed(
-          {error_prefix, "", "it was read-only and has already finished", remedy, "VOW-3004"});
+          {error_prefix, "", "it was read-only and has already finished", remedy, codes::api_invalid});
     case wire::Verdict::pending:
     case wire::Verdict::unknown:
       return CommandFailed({error_prefix, "", "its outcome is not known yet, and it may still commit",
@@ -188,7 +189,7 @@ Exit force_branch(const Context& context, const TransactionFlags& flags) {
     throw CommandFailed({"cannot force a branch without an outcome", "",
                          "exactly one of --committed and --rolled-back must be given",
                          "Check the branch's database first; this command only records the outcome.",
-                         "VOW-4005"});
+                         codes::invalid_arguments});
   }
 
   auto request = context.admin_request<wire::ForceBranchRequest>("force a branch");

@@ -10,6 +10,7 @@
 #include "cli/format/table.h"
 #include "common/base/strings.h"
 #include "common/base/units.h"
+#include "common/errors/codes.h"
 #include "common/types/xid.h"
 
 namespace vow::cli {
@@ -46,7 +47,7 @@ std::vector<NamedDatabase> parse_databases(const Context& context, const Databas
   if (urls.empty()) {
     throw CommandFailed({"no database specified", "--db", "",
                          "For example: --db postgresql://vow@db.example/shop --db sqlite:/var/lib/shop.db",
-                         "VOW-4005"});
+                         codes::invalid_arguments});
   }
 
   std::vector<NamedDatabase> databases;
@@ -56,8 +57,8 @@ std::vector<NamedDatabase> parse_databases(const Context& context, const Databas
     auto parsed = parse_database_url(url);
     // The URL is not printed because it may contain a password anywhere.
     if (!parsed) {
-      throw CommandFailed(
-          {"invalid database URL", from_flag ? "--db" : "VOW_DB", parsed.error(), "", "VOW-4005"});
+      throw CommandFailed({"invalid database URL", from_flag ? "--db" : "VOW_DB", parsed.error(), "",
+                           codes::invalid_arguments});
     }
 
     const auto [position, is_new] = positions.try_emplace(url, databases.size());

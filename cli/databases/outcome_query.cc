@@ -10,6 +10,7 @@
 #include "cli/errors/catalog.h"
 #include "cli/format/table.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/client.h"
 #include "common/types/verdict.h"
@@ -141,7 +142,7 @@ void OutcomeQuerier::find_leader(Clock::time_point deadline) {
 CommandFailed OutcomeQuerier::unavailable_error() const {
   return CommandFailed({"cannot query transaction outcomes", to_string(endpoints_), last_error_,
                         "Check --endpoints or VOW_ENDPOINTS, and that the cluster has a leader.",
-                        "VOW-4001"});
+                        codes::no_node_reachable});
 }
 
 std::vector<Outcome> OutcomeQuerier::outcomes(const std::vector<preparation>& preparations) {

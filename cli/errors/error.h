@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "common/errors/codes.h"  // IWYU pragma: export
 #include "common/errors/diagnostic.h"
 
 namespace vow::cli {
@@ -15,9 +16,6 @@ enum class Exit : int {
   degraded = 2,  // the command succeeded, but found a problem
   unknown = 3,   // the request may have taken effect
 };
-
-// The code of the API's `not_found` error.
-inline constexpr const char* not_found_code = "VOW-3006";
 
 // Returns one line of JSON with the members `code`, `message` and `remedy`.
 [[nodiscard]] std::string to_json_line(const Diagnostic& diagnostic);

@@ -17,6 +17,7 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "storage/disk/posix_file.h"
 
 namespace vow::cli {
@@ -51,16 +52,17 @@ T value_or_fail(storage::Result<T> result, const std::string& action, const std:
 Backup checked_backup(storage::Result<Backup> loaded, const BackupFlags& flags) {
   if (!loaded && loaded.error().fault == storage::Fault::wrong_version) {
     throw CommandFailed({"cannot use the backup", flags.path, sanitize(loaded.error().message),
-                         "Nothing was changed. Use the release that wrote it.", "VOW-1009"});
+                         "Nothing was changed. Use the release that wrote it.",
+                         codes::data_from_a_newer_version});
   }
   Backup backup = value_or_fail(std::move(loaded), "use the backup", flags.path,
-                                "Nothing was changed. Use another backup.", "VOW-4030");
+                                "Nothing was changed. Use another backup.", codes::unusable_backup);
 
   const std::uint32_t found = backup.state().decisions().cluster_id();
   if (flags.cluster_id == 0 || flags.cluster_id == found) return backup;
   throw CommandFailed({"cannot use the backup", flags.path,
                        fmt::format("it belongs to cluster {}, not to cluster {}", found, flags.cluster_id),
-                       "Nothing was changed. Use a backup of that cluster.", "VOW-4030"});
+                       "Nothing was changed. Use a backup of that cluster.", codes::unusable_backup});
 }
 
 std::int64_t state_time_ms(const machine::Machine& state) {
@@ -117,7 +119,8 @@ class Download {
  private:
   void check(storage::Result<void> result) const {
     value_or_fail(std::move(result), "write the backup", directory_,
-                  "Choose a new file name in a writable directory with free space.", "VOW-4031");
+                  "Choose a new file name in a writable directory with free space.",
+                  codes::cannot_write_the_destination);
   }
 
   const fs::path directory_;
@@ -144,7 +147,8 @@ void download_backup(const Context& context, bool local, Download& file) {
     Poco::Base64Decoder decoder(encoded);
     const std::string bytes(std::istreambuf_iterator<char>(decoder), {});
     if (bytes.empty()) {
-      throw CommandFailed({error_prefix, to_string(saved.node), "the node sent no data", "", "VOW-4004"});
+      throw CommandFailed(
+          {error_prefix, to_string(saved.node), "the node sent no data", "", codes::invalid_response});
     }
     file.append(bytes);
   }
@@ -180,7 +184,8 @@ bool record_backup(const Context& context, const fs::path& file) {
     return true;
   } catch (const CommandFailed& failure) {
     context.report({"the backup was saved, but not recorded in the cluster", file, failure.diagnostic().cause,
-                    "The file is usable. See `vow status`, and save another backup.", "VOW-4032"});
+                    "The file is usable. See `vow status`, and save another backup.",
+                    codes::backup_does_not_count_as_recent});
     return false;
   }
 }
@@ -189,8 +194,8 @@ Exit save_backup(const Context& context, const BackupFlags& flags) {
   std::error_code ignored;
   const bool is_directory = fs::is_directory(flags.path, ignored);
   if (flags.keep > 0 && !is_directory) {
-    throw CommandFailed(
-        {"--keep needs a directory", flags.path, "", "Create the directory first.", "VOW-4005"});
+    throw CommandFailed({"--keep needs a directory", flags.path, "", "Create the directory first.",
+                         codes::invalid_arguments});
   }
 
   // Download and check the backup before it gets its final name, so that a failure leaves no broken backup.
@@ -220,7 +225,8 @@ Exit save_backup(const Context& context, const BackupFlags& flags) {
   context.print(backup_json(target, state), text);
   if (is_stale) {
     context.report({"the backup is stale", target, "its node has been without a leader, or a clock is wrong",
-                    "No older backup was removed. See `vow status`.", "VOW-4032"});
+                    "No older backup was removed. See `vow status`.",
+                    codes::backup_does_not_count_as_recent});
     return Exit::degraded;
   }
 
@@ -250,13 +256,15 @@ Exit verify_backup(const Context& context, const BackupFlags& flags) {
 Backup restore_source(const BackupFlags& flags, const server::ServeConfig& config) {
   if (!flags.empty && flags.path.empty()) {
     throw CommandFailed({"pass --from or --empty", "", "",
-                         "Use --empty only if no backup and no data directory is left.", "VOW-4005"});
+                         "Use --empty only if no backup and no data directory is left.",
+                         codes::invalid_arguments});
   }
   if (!flags.empty) return checked_backup(Backup::load(flags.path), flags);
 
   if (flags.cluster_id == 0) {
     throw CommandFailed({"--empty needs the --cluster-id of the lost cluster", "", "",
-                         "`vow doctor --orphans` shows the cluster of each prepared branch.", "VOW-4005"});
+                         "`vow doctor --orphans` shows the cluster of each prepared branch.",
+                         codes::invalid_arguments});
   }
   return Backup::empty(flags.cluster_id, config, static_cast<std::uint64_t>(now_ms()));
 }
@@ -275,7 +283,8 @@ Exit restore_backup(const Context& context, const BackupFlags& flags) {
   const server::ServeConfig config = effective_config(context, flags.config).config;
   if (config.node.data.empty()) {
     throw CommandFailed({"node.data is not set", "", "a restore needs an empty data directory",
-                         "Pass the configuration with which the restored node will start.", "VOW-1001"});
+                         "Pass the configuration with which the restored node will start.",
+                         codes::invalid_configuration});
   }
 
   // Describe the backup first, because the restore changes its state.
@@ -293,7 +302,8 @@ Exit restore_backup(const Context& context, const BackupFlags& flags) {
   restore.reason = context.reason.substr(0, 1'024);
   const NodeId node =
       value_or_fail(backup.restore_to(config.node.data, std::move(restore)), "restore to the data directory",
-                    config.node.data, "Stop its node, and restore to an empty directory.", "VOW-4031");
+                    config.node.data, "Stop its node, and restore to an empty directory.",
+                    codes::cannot_write_the_destination);
 
   // Report the result and the operator's next steps.
   json.set("node", to_string(node));

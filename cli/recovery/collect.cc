@@ -8,6 +8,7 @@
 #include "cli/recovery/old_history.h"
 #include "cli/recovery/old_sessions.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/types/wire_states.h"
 #include "common/types/xid.h"
 #include "coordinator/state/txn/forced_outcomes.h"
@@ -22,7 +23,7 @@ bool was_open_in_backup(const wire::TransactionInfo& transaction) {
   if (!state) {
     throw CommandFailed({"cannot recover transaction " + sanitize(transaction.xid), "",
                          "this release does not know its state " + vow::quoted(transaction.state),
-                         "Use the `vow` binary of the cluster's release.", "VOW-4004"});
+                         "Use the `vow` binary of the cluster's release.", codes::invalid_response});
   }
 
   switch (*state) {
@@ -144,7 +145,8 @@ std::string describe_other_branch(const preparation& id, Outcome outcome) {
   }
   if (outcome != Outcome::unknown && outcome != Outcome::transaction_committed) return {};
   return fmt::format("{} stays prepared for another reason than the restore; follow `vow explain {}`",
-                     branch_label(id), outcome == Outcome::unknown ? "VOW-2004" : "VOW-2113");
+                     branch_label(id),
+                     outcome == Outcome::unknown ? codes::forgotten : codes::decision_compacted);
 }
 
 }  // namespace
@@ -270,7 +272,7 @@ std::vector<EvidenceCollector::ListedBranch> EvidenceCollector::query_outcomes(
   for (std::size_t i = 0; i < listed.size(); ++i) {
     if (outcomes[i] == Outcome::undetermined) {
       throw CommandFailed({"cannot determine the outcome of " + branch_label(ids[i]), "",
-                           "the leader is changing", "Retry in a few seconds.", "VOW-4001"});
+                           "the leader is changing", "Retry in a few seconds.", codes::no_node_reachable});
     }
     listed[i].outcome = outcomes[i];
   }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cli/errors/error.h"
+#include "common/errors/codes.h"
 #include "common/types/verdict.h"
 #include "common/types/wire_states.h"
 #include "common/types/xid.h"
@@ -112,7 +113,7 @@ storage::Result<void> search_history_files(const std::string& directory, Evidenc
 void search_old_history(const std::string& directory, Evidence& evidence) {
   if (const auto searched = search_history_files(directory, evidence); !searched) {
     throw CommandFailed({"cannot read the history", directory, searched.error().message,
-                         "Pass the data directory of a stopped member.", "VOW-4005"});
+                         "Pass the data directory of a stopped member.", codes::invalid_arguments});
   }
 }
 

@@ -13,6 +13,7 @@
 #include "cli/recovery/plan.h"
 #include "cli/recovery/plan_output.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/types/xid.h"
 
 namespace vow::cli {
@@ -115,7 +116,7 @@ std::vector<preparation> chosen_preparations(const ResolveFlags& flags) {
     if (!is_parsed || id.xid != flags.xid) {
       throw CommandFailed({fmt::format("invalid preparation '{}'", text), "--preparation",
                            "expected a name of this transaction, as `vow recover resolve` shows it", "",
-                           "VOW-4005"});
+                           codes::invalid_arguments});
     }
   }
   for (const std::string& branch : flags.excluded) chosen.push_back({flags.xid, branch, 0});
@@ -128,13 +129,13 @@ void reject_contradiction(const TransactionEvidence& transaction, bool commit,
   const std::string for_commit = commit_proof(transaction);
   if (!commit && !for_commit.empty()) {
     throw CommandFailed({error_prefix, "", "it must not be rolled back, because " + for_commit,
-                         "Run `vow recover resolve`.", "VOW-4034"});
+                         "Run `vow recover resolve`.", codes::recovery_step_rejected});
   }
 
   const std::string for_rollback = rollback_proof(transaction);
   if (commit && for_commit.empty() && !for_rollback.empty()) {
     throw CommandFailed({error_prefix, "", "it must not be committed, because " + for_rollback,
-                         "Run `vow recover resolve`.", "VOW-4034"});
+                         "Run `vow recover resolve`.", codes::recovery_step_rejected});
   }
 }
 
@@ -156,7 +157,7 @@ void require_complete_search(const RecoveryPlan& plan, const std::string& error_
 
   const std::string missing = fmt::to_string(fmt::join(plan.missing, ". It lacks "));
   throw CommandFailed({error_prefix, "", "the search is incomplete. It lacks " + sanitize(missing),
-                       "See `vow recover resolve`.", "VOW-4034"});
+                       "See `vow recover resolve`.", codes::recovery_step_rejected});
 }
 
 std::string describe_forced_outcome(const std::string& xid, bool commit,
@@ -177,7 +178,7 @@ std::string describe_forced_outcome(const std::string& xid, bool commit,
 
 Exit force_transaction_outcome(const Context& context, const ResolveFlags& flags) {
   if (flags.commit == flags.rollback) {
-    throw CommandFailed({"pass either --commit or --rollback", "", "", "", "VOW-4005"});
+    throw CommandFailed({"pass either --commit or --rollback", "", "", "", codes::invalid_arguments});
   }
   context.require_reason("force an outcome");
   const std::string error_prefix = fmt::format("cannot resolve {}", flags.xid);
@@ -189,7 +190,7 @@ Exit force_transaction_outcome(const Context& context, const ResolveFlags& flags
   const auto found = evidence.transactions.find(flags.xid);
   if (found == evidence.transactions.end()) {
     throw CommandFailed({error_prefix, "", "no branch of it that is in doubt was found in the databases",
-                         "See `vow recover resolve` and `vow tx show`.", "VOW-4034"});
+                         "See `vow recover resolve` and `vow tx show`.", codes::recovery_step_rejected});
   }
 
   // Check the requested outcome against the evidence, because a forced outcome is permanent. No flag excuses
@@ -203,7 +204,7 @@ Exit force_transaction_outcome(const Context& context, const ResolveFlags& flags
         {error_prefix, "", doubt,
          "Pass --without-proof only if the application's own data shows the outcome, because a wrong one "
          "leaves half of the transaction.",
-         "VOW-4034"});
+         codes::recovery_step_rejected});
   }
 
   std::vector<preparation> to_commit;
@@ -211,7 +212,8 @@ Exit force_transaction_outcome(const Context& context, const ResolveFlags& flags
     auto named = preparations_to_commit(transaction, chosen, plan.missing.empty());
     if (!named) {
       throw CommandFailed({error_prefix, "", named.error(),
-                           "Choose one with --preparation NAME. The other then rolls back.", "VOW-4034"});
+                           "Choose one with --preparation NAME. The other then rolls back.",
+                           codes::recovery_step_rejected});
     }
     to_commit = *std::move(named);
   }
@@ -231,12 +233,12 @@ void require_all_finished(const Evidence& evidence, const RecoveryPlan& plan,
   if (!plan.transactions.empty()) {
     throw CommandFailed({error_prefix, "",
                          fmt::format("transactions are still in doubt: {}", plan.transactions.size()),
-                         "Run `vow recover resolve`.", "VOW-4034"});
+                         "Run `vow recover resolve`.", codes::recovery_step_rejected});
   }
   if (!evidence.unfinished.empty()) {
     const UnfinishedBranch& first = evidence.unfinished.front();
-    throw CommandFailed(
-        {error_prefix, "", sanitize(describe_unfinished(first)), unfinished_remedy(first), "VOW-4034"});
+    throw CommandFailed({error_prefix, "", sanitize(describe_unfinished(first)), unfinished_remedy(first),
+                         codes::recovery_step_rejected});
   }
 }
 

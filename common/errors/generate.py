@@ -2,18 +2,22 @@
 
 import argparse
 import os
+import re
 import sys
 from pathlib import Path
 
 from catalog import CODE, CatalogError, load
-from outputs import render
+from outputs import cpp_code_names, render
 
 ROOT = Path(__file__).resolve().parents[2]
-SOURCE_DIRECTORIES = ("agent", "cli", "common", "coordinator", "participant-sdk", "storage", "testkit", "thrift")
+SOURCE_DIRECTORIES = ("agent", "cli", "common", "coordinator", "database-tools", "participant-sdk", "relay", "storage",
+                      "testkit", "thrift")
 SOURCE_SUFFIXES = (".h", ".cc", ".go", ".py", ".java", ".js", ".ts", ".thrift")
 NPM_DIRECTORIES = ("node_modules", "dist", "build")
 # The codes of verdicts, reasons and API errors derive from enums, with which catalog_test.cc compares them.
 ENUM_PREFIXES = ("VOW-2", "VOW-3")
+CPP_CONSTANT = re.compile(r"\bcodes::(\w+)")
+CPP_LITERAL = re.compile(r'^(?:(?!//).)*"(VOW-\d{4})"', re.MULTILINE)
 
 
 def codes_in(name):
@@ -46,12 +50,23 @@ def retired_mentions(catalog, generated):
             yield f"{name}: {code} is retired; use {successors[code]}"
 
 
+def cpp_literals(catalog, generated):
+    """Yields a problem for each code that a C++ source spells out, instead of naming its constant."""
+    constants = cpp_code_names(catalog)
+    for name in hand_written_sources(generated):
+        if name.endswith((".h", ".cc")):
+            for code in sorted(set(CPP_LITERAL.findall((ROOT / name).read_text("utf-8"))) & constants.keys()):
+                yield f"{name}: write codes::{constants[code]} instead of {code}"
+
+
 def code_mismatches(catalog, generated):
     """Yields a problem for each code that is only in the sources, or only in the catalog."""
     known = {entry.code for entry in catalog.entries} | catalog.successors().keys()
     used = {error.code for error in catalog.errors + catalog.mysql_errors}
+    by_constant = {constant: code for code, constant in cpp_code_names(catalog).items()}
     for name in hand_written_sources(generated):
-        codes = codes_in(name)
+        constants = CPP_CONSTANT.findall((ROOT / name).read_text("utf-8"))
+        codes = codes_in(name) | {by_constant[constant] for constant in constants if constant in by_constant}
         used |= codes
         for code in sorted(codes - known):
             yield f"{name}: {code} is not in the catalog; add it to common/errors/catalog"
@@ -71,7 +86,8 @@ def main():
     except CatalogError as error:
         sys.exit(f"invalid error catalog: {error}")
     generated = render(catalog)
-    problems = [*retired_mentions(catalog, generated), *code_mismatches(catalog, generated)]
+    problems = [*retired_mentions(catalog, generated), *code_mismatches(catalog, generated),
+                *cpp_literals(catalog, generated)]
 
     # Unchanged files keep their timestamps, so that nothing is rebuilt.
     for name, text in generated.items():

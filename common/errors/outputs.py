@@ -22,6 +22,7 @@ CPP_CONSEQUENCES = {
 # The code of each verdict that is a failure, for a response without a reason.
 VERDICT_CODES = {"rolled_back": "VOW-2101", "forgotten": "VOW-2004", "wrong_cluster": "VOW-2010", "denied": "VOW-2013",
                  "overloaded": "VOW-3003", "invalid": "VOW-3004"}
+CPP_CHAPTER_PREFIXES = {"1": "startup", "2": "outcome", "3": "api", "4": "cli", "5": "sdk"}
 SPELLINGS = {"postgres": "Pg", "mysql": "MySQL", "sqlite": "SQLite", "xa": "XA", "wal": "WAL"}
 
 
@@ -49,6 +50,23 @@ def cpp_file(namespace, includes, body, is_header=True):
     yield f"\nnamespace {namespace} {{\n"
     yield from body
     yield f"\n}}  // namespace {namespace}"
+
+
+def cpp_code_names(catalog):
+    """Returns the name of each code's constant. Entries of different chapters can have the same name."""
+    names = {}
+    for entry in catalog.entries:
+        name = "_".join(re.findall(r"[a-z0-9]+", entry.name.lower().replace("'", "")))
+        chapter = entry.code[4]
+        if chapter == "3" or name in names.values():
+            name = f"{CPP_CHAPTER_PREFIXES[chapter]}_{name}"
+        names[entry.code] = name
+    return names
+
+
+def cpp_codes(catalog):
+    body = [f"inline constexpr const char* {name} = {quote(code)};" for code, name in cpp_code_names(catalog).items()]
+    return cpp_file("vow::codes", [], body)
 
 
 def cpp_templates(catalog, database=""):
@@ -299,6 +317,7 @@ def render(catalog):
     """Returns the contents of every generated file, by its path from the repository root."""
     files = {
         "cli/errors/explanations.cc": cpp_explanations(catalog),
+        "common/errors/codes.h": cpp_codes(catalog),
         "common/types/verdict_errors.cc": cpp_verdict_errors(catalog),
         "docs/reference/errors.md": markdown(catalog),
         "participant-sdk/cpp/support/error_catalog.h": cpp_core(catalog),

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/errors/codes.h"
 #include "common/process/named_service.h"
 
 namespace vow::server {
@@ -33,7 +34,8 @@ void CertificateWatcher::check() {
 }
 
 CertificateWatcher::Watched load_service(const std::shared_ptr<NamedService>& service, const Log& target) {
-  CertificateWatcher::Watched files{"the credentials of service " + service->name(), "VOW-1015",
+  CertificateWatcher::Watched files{"the credentials of service " + service->name(),
+                                    codes::invalid_certificate_or_secret,
                                     std::bind_front(&NamedService::reload, service)};
   const auto loaded = service->reload();
   if (loaded) return files;

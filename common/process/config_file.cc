@@ -9,6 +9,8 @@
 #include <fmt/ranges.h>
 #include <toml++/toml.h>
 
+#include "common/errors/codes.h"
+
 namespace vow::config {
 namespace {
 
@@ -55,7 +57,8 @@ ParsedSettings parse_config_file(std::string_view text, std::string_view path) {
     parsed.errors.push_back(
         {"invalid TOML", fmt::format("{}:{}", path, error.source().begin.line),
          std::string(error.description()),
-         R"(Set each key once and quote strings, as in `client.listen = "127.0.0.1:7400"`.)", "VOW-1001"});
+         R"(Set each key once and quote strings, as in `client.listen = "127.0.0.1:7400"`.)",
+         codes::invalid_configuration});
   }
 
   TomlLeaves leaves;
@@ -69,11 +72,12 @@ ParsedSettings parse_config_file(std::string_view text, std::string_view path) {
     const auto earlier = std::ranges::find(parsed.settings, key, &RawSetting::key);
     if (!value) {
       parsed.errors.push_back({fmt::format("{} has an unsupported type", key), origin, "",
-                               "Use a string, an integer, a boolean or an array of strings.", "VOW-1001"});
+                               "Use a string, an integer, a boolean or an array of strings.",
+                               codes::invalid_configuration});
     } else if (earlier != parsed.settings.end()) {
       parsed.errors.push_back({fmt::format("{} is set twice", key), origin,
                                fmt::format("it was first set at {}", earlier->origin), "Remove one of them.",
-                               "VOW-1001"});
+                               codes::invalid_configuration});
     } else {
       parsed.settings.push_back({key, *value, origin});
     }

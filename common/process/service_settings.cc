@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/process/setting_values.h"
 
 namespace vow::config {
@@ -110,7 +111,7 @@ std::optional<Diagnostic> assign_service_setting(const RawSetting& setting, Serv
         "a service has a name of up to 64 letters, digits, '-' or '_', and the settings url, ca_file, "
         "cert_file, key_file, max_concurrent_requests, allowed_headers, header_files.HEADER, "
         "header_env.HEADER and headers.HEADER",
-        "See docs/operate/http-services.md.", "VOW-1001"};
+        "See docs/operate/http-services.md.", codes::invalid_configuration};
   }
 
   server::ServiceConfig& service = configs[std::string(parts[1])];
@@ -118,7 +119,7 @@ std::optional<Diagnostic> assign_service_setting(const RawSetting& setting, Serv
                                          : assign_service_field(service, field, setting.value);
   if (!expected) return std::nullopt;
   return Diagnostic{fmt::format("invalid setting {}", setting.key), setting.origin, "expected " + *expected,
-                    "See docs/operate/http-services.md.", "VOW-1001"};
+                    "See docs/operate/http-services.md.", codes::invalid_configuration};
 }
 
 std::vector<Diagnostic> check_services(const ServiceConfigs& configs) {
@@ -126,7 +127,8 @@ std::vector<Diagnostic> check_services(const ServiceConfigs& configs) {
   for (const auto& entry : configs) {
     const server::ServiceConfig& service = entry.second;
     const auto add = [&](const char* message, const char* remedy) {
-      errors.push_back({fmt::format("service {} {}", entry.first, message), "", "", remedy, "VOW-1001"});
+      errors.push_back(
+          {fmt::format("service {} {}", entry.first, message), "", "", remedy, codes::invalid_configuration});
     };
 
     if (service.url.empty()) {

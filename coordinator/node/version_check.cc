@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/base/bytes.h"
+#include "common/errors/codes.h"
 #include "storage/disk/memory_disk.h"
 #include "storage/raft_snapshot/snapshot_scan.h"
 
@@ -36,7 +37,7 @@ storage::Result<void> check_version(std::string_view subject, std::uint32_t foun
       fmt::format("{} has cluster version {}, but this binary supports at most version {}; install the newer "
                   "release, because a finalized upgrade cannot be rolled back",
                   subject, found, supported),
-      "VOW-1009");
+      codes::data_from_a_newer_version);
 }
 
 }  // namespace vow::node

@@ -5,6 +5,7 @@
 
 #include "common/base/random.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/net/server.h"
 #include "common/process/certificate_watcher.h"
 #include "coordinator/api/http/forwarder.h"
@@ -39,9 +40,10 @@ std::string with_code(const std::string& message, const char* code) {
 // Adds a code to a storage error at startup, unless its message has a more specific one.
 std::string with_code(const storage::Error& error) {
   if (error.has_code) return error.message;
-  if (error.fault == storage::Fault::wrong_version) return with_code(error.message, "VOW-1009");
+  if (error.fault == storage::Fault::wrong_version)
+    return with_code(error.message, codes::data_from_a_newer_version);
   const bool is_io_error = error.fault == storage::Fault::failed || error.fault == storage::Fault::no_space;
-  return is_io_error ? with_code(error.message, "VOW-1006") : error.message;
+  return is_io_error ? with_code(error.message, codes::data_directory_unusable) : error.message;
 }
 
 std::string with_port(Endpoint endpoint, std::uint16_t port) {
@@ -133,16 +135,18 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::load_certificates() {
   std::vector<CertificateWatcher::Watched> watched;
   if (config.tls.is_enabled()) {
     auto loaded = tls::Context::load(tls_options(config));
-    if (!loaded) return with_code(loaded.error(), "VOW-1015");
+    if (!loaded) return with_code(loaded.error(), codes::invalid_certificate_or_secret);
     tls = *std::move(loaded);
-    watched.push_back({"the TLS certificates", "VOW-1015", std::bind_front(&tls::Context::reload, tls)});
+    watched.push_back({"the TLS certificates", codes::invalid_certificate_or_secret,
+                       std::bind_front(&tls::Context::reload, tls)});
   }
 
   if (config.seata.listen.is_set() && !config.seata.access_keys_file.empty()) {
     access_keys = std::make_shared<seata::AccessKeys>(config.seata.access_keys_file);
-    if (const auto loaded = access_keys->reload(); !loaded) return with_code(loaded.error(), "VOW-1015");
-    watched.push_back(
-        {"the Seata access keys", "VOW-1015", std::bind_front(&seata::AccessKeys::reload, access_keys)});
+    if (const auto loaded = access_keys->reload(); !loaded)
+      return with_code(loaded.error(), codes::invalid_certificate_or_secret);
+    watched.push_back({"the Seata access keys", codes::invalid_certificate_or_secret,
+                       std::bind_front(&seata::AccessKeys::reload, access_keys)});
   }
 
   step_options = step_sender_options(config);
@@ -179,7 +183,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_peer_server() {
       .on_members = [this](const machine::Members& members) { allow_member_hosts(members); }});
 
   const auto port = network->listen();
-  if (!port) return with_code(port.error(), "VOW-1010");
+  if (!port) return with_code(port.error(), codes::cannot_listen);
 
   // Members are matched with the declared addresses by their canonical form.
   const auto address = peers::parse_peer_address(with_port(config.peer.advertise, *port));
@@ -384,7 +388,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_server() {
       options, std::make_shared<rpc::Handler>(handler_options, *loop, options.io_threads));
 
   const auto client_port = client_server->start();
-  if (!client_port) return with_code(client_port.error(), "VOW-1010");
+  if (!client_port) return with_code(client_port.error(), codes::cannot_listen);
   own_addresses.client = with_port(config.client.advertise, *client_port);
   return std::nullopt;
 }
@@ -408,7 +412,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_seata_listener() {
   seata_listener = std::make_unique<seata::Listener>(std::move(options), *loop, *coordinator);
 
   const auto addresses = seata_listener->start(self);
-  if (!addresses) return with_code(addresses.error(), "VOW-1010");
+  if (!addresses) return with_code(addresses.error(), codes::cannot_listen);
   own_addresses.seata = addresses->seata;
   own_addresses.seata_metadata = addresses->seata_metadata;
   return std::nullopt;
@@ -437,7 +441,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_http_server() {
 
   http_server = std::make_unique<http::Server>(http_options, *loop);
   const auto http_port = http_server->start();
-  if (!http_port) return with_code(http_port.error(), "VOW-1010");
+  if (!http_port) return with_code(http_port.error(), codes::cannot_listen);
   own_addresses.http = with_port(config.http.advertise, *http_port);
   return std::nullopt;
 }

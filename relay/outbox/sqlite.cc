@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "common/errors/codes.h"
 #include "participant-sdk/cpp/databases/sqlite/adapter/open.h"
 #include "participant-sdk/cpp/databases/sqlite/branch_table.h"
 #include "relay/outbox/adapters.h"
@@ -65,7 +66,8 @@ class SqliteOutbox final : public sql::Outbox {
     } catch (const rolled_back&) {
       return std::nullopt;
     } catch (const EngineError& cause) {
-      const bool is_guarded = std::string_view(cause.what()).find("VOW-5250") != std::string_view::npos;
+      const bool is_guarded =
+          std::string_view(cause.what()).find(codes::sqlite_busy) != std::string_view::npos;
       if (!is_guarded) throw;
       return std::nullopt;
     }

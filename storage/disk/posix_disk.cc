@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/errors/codes.h"
 #include "storage/disk/posix_file.h"
 
 namespace vow::storage {
@@ -49,7 +50,7 @@ Result<std::unique_ptr<PosixDisk>> PosixDisk::open_directory(const std::string& 
                  fmt::format("cannot lock {}: another process is using this data directory; stop it, "
                              "or choose another directory",
                              disk->path_of(lock_name)),
-                 "VOW-1006");
+                 codes::data_directory_unusable);
 }
 
 PosixDisk::~PosixDisk() {

@@ -19,6 +19,7 @@
 #include "cli/databases/check/table_checksums.h"
 #include "cli/databases/database_flags.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/json/text.h"
 
 namespace vow::cli {
@@ -60,7 +61,8 @@ constexpr const char* cause_message =
 bool is_success_status(int status) { return status / 100 == 2; }
 
 CommandFailed invalid_check_flag(const char* flag, const std::string& cause) {
-  return CommandFailed({"invalid argument", flag, cause, "See `vow check endpoint --help`.", "VOW-4005"});
+  return CommandFailed(
+      {"invalid argument", flag, cause, "See `vow check endpoint --help`.", codes::invalid_arguments});
 }
 
 // Returns the contents of the file that a flag names, or an empty string if the flag is not set.

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/types/branch.h"
 #include "coordinator/server/serve.h"
 
@@ -109,7 +110,7 @@ ServiceResponse ServiceCall::send() const {
   throw CommandFailed({"cannot reach the service", "", outcome.error().message,
                        "Check the URL, and that the service is running. For a private certificate authority, "
                        "add --service-ca-file.",
-                       "VOW-5021"});
+                       codes::service_not_responding});
 }
 
 int ServiceCall::roll_back() { return request_rollback(confirmation_timeout); }

@@ -9,6 +9,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 
 namespace vow::cli {
 namespace {
@@ -85,7 +86,7 @@ void add_checksums(ParticipantDatabase& database, const std::vector<std::string>
     const auto unreadable = [&](const std::string& cause) {
       return CommandFailed({"cannot read table " + sanitize(full_name), database.redacted_url(), cause,
                             "Connect as a user that can read all its rows, or add --ignore-table.",
-                            "VOW-4005"});
+                            codes::invalid_arguments});
     };
     std::optional<std::vector<std::uint64_t>> rows;
     try {
@@ -117,7 +118,8 @@ Checksums read_checksums(const Databases& databases, const std::vector<std::stri
     add_checksums(*database, ignored, if_locked, own);
     if (own.empty()) {
       throw CommandFailed({"the database has no tables to compare", database->redacted_url(), "",
-                           "Check the URL, the user's privileges and --ignore-table.", "VOW-4005"});
+                           "Check the URL, the user's privileges and --ignore-table.",
+                           codes::invalid_arguments});
     }
     all.merge(own);
   }

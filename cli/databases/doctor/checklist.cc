@@ -2,43 +2,49 @@
 
 #include <algorithm>
 
+#include "common/errors/codes.h"
+
 namespace vow::cli {
 namespace {
 
 std::vector<Check> checks_for(DatabaseUrl::Kind kind) {
   switch (kind) {
     case DatabaseUrl::Kind::postgres:
-      return {{"VOW-5112", "permission to finish prepared transactions"},
-              {"VOW-5114", "max_prepared_transactions"},
-              {"VOW-5138", "permission to list prepared transactions"},
-              {"VOW-5132", "fsync"},
-              {"VOW-5143", "full_page_writes"},
-              {"VOW-5118", "synchronous_commit"},
-              {"VOW-5130", "version"},
-              {"VOW-5133", "server is writable"},
-              {"VOW-5137", "no connection pooler"},
-              {"VOW-5123", "session timeouts"},
-              {"VOW-5141", "connections"},
-              {"VOW-5146", "replication"}};
+      return {{codes::postgresql_wrong_role_or_database, "permission to finish prepared transactions"},
+              {codes::postgresql_max_prepared_transactions, "max_prepared_transactions"},
+              {codes::cannot_list_prepared_transactions, "permission to list prepared transactions"},
+              {codes::commits_not_durable, "fsync"},
+              {codes::torn_pages, "full_page_writes"},
+              {codes::postgresql_asynchronous_commit, "synchronous_commit"},
+              {codes::database_version_unsupported, "version"},
+              {codes::database_read_only, "server is writable"},
+              {codes::database_proxy_or_pooler, "no connection pooler"},
+              {codes::postgresql_idle_timeout, "session timeouts"},
+              {codes::database_connection_limit, "connections"},
+              {codes::replication_can_lose_writes, "replication"}};
     case DatabaseUrl::Kind::mysql:
-      return {{"VOW-5130", "version"},
-              {"VOW-5131", "no Galera cluster or group replication"},
-              {"VOW-5132", "innodb_flush_log_at_trx_commit"},
-              {"VOW-5133", "server is writable"},
-              {"VOW-5144", "storage engines"},
-              {"VOW-5137", "no proxy"},
-              {"VOW-5138", "permission to list prepared transactions"},
-              {"VOW-5141", "connections"},
-              {"VOW-5143", "innodb_doublewrite"},
-              {"VOW-5146", "replication"},
-              {"VOW-5147", "no working tables of gh-ost or Spirit"},
-              {"VOW-5148", "no unknown readers of the binary log"}};
+      return {{codes::database_version_unsupported, "version"},
+              {codes::galera_or_group_replication, "no Galera cluster or group replication"},
+              {codes::commits_not_durable, "innodb_flush_log_at_trx_commit"},
+              {codes::database_read_only, "server is writable"},
+              {codes::mysql_non_transactional_engine, "storage engines"},
+              {codes::database_proxy_or_pooler, "no proxy"},
+              {codes::cannot_list_prepared_transactions, "permission to list prepared transactions"},
+              {codes::database_connection_limit, "connections"},
+              {codes::torn_pages, "innodb_doublewrite"},
+              {codes::replication_can_lose_writes, "replication"},
+              {codes::gh_ost_or_spirit, "no working tables of gh-ost or Spirit"},
+              {codes::unknown_reader_of_the_binary_log, "no unknown readers of the binary log"}};
     case DatabaseUrl::Kind::sqlite:
-      return {{"VOW-5130", "library"},       {"VOW-5151", "file"},
-              {"VOW-5152", "journal"},       {"VOW-5132", "synchronous"},
-              {"VOW-5154", "encoding"},      {"VOW-5155", "no temporary objects"},
-              {"VOW-5159", "tables"},        {"VOW-5160", "no known corruption bugs"},
-              {"VOW-5162", "guard triggers"}};
+      return {{codes::database_version_unsupported, "library"},
+              {codes::sqlite_cannot_open_file, "file"},
+              {codes::sqlite_not_in_wal_mode, "journal"},
+              {codes::commits_not_durable, "synchronous"},
+              {codes::sqlite_encoding_not_utf_8, "encoding"},
+              {codes::sqlite_connection_modified, "no temporary objects"},
+              {codes::sqlite_special_table, "tables"},
+              {codes::sqlite_wal_corruption_bug, "no known corruption bugs"},
+              {codes::sqlite_guard_triggers_missing, "guard triggers"}};
   }
   return {};
 }
@@ -47,12 +53,13 @@ std::vector<Check> checks_for(DatabaseUrl::Kind kind) {
 
 std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>& findings) {
   std::vector<Check> checks = checks_for(kind);
-  checks.push_back({"VOW-5122", "table vow_branch"});
-  checks.push_back({"VOW-5167", "table vow_fence"});
+  checks.push_back({codes::vow_branch, "table vow_branch"});
+  checks.push_back({codes::vow_fence, "table vow_fence"});
   const bool has_markers = kind != DatabaseUrl::Kind::sqlite;
-  checks.push_back({"VOW-5168", has_markers ? "tables vow_xa and vow_expiry" : "table vow_expiry"});
-  checks.push_back({"VOW-5082", "tables vow_outbox and vow_inbox"});
-  if (has_markers) checks.push_back({"VOW-5171", "table vow_resource"});
+  checks.push_back(
+      {codes::vow_xa_or_vow_expiry, has_markers ? "tables vow_xa and vow_expiry" : "table vow_expiry"});
+  checks.push_back({codes::message_table_unavailable, "tables vow_outbox and vow_inbox"});
+  if (has_markers) checks.push_back({codes::vow_resource, "table vow_resource"});
 
   for (const finding& item : findings) {
     auto it = std::ranges::find(checks, item.code, &Check::code);

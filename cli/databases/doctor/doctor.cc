@@ -13,6 +13,7 @@
 #include "cli/databases/doctor/doctor_orphans.h"
 #include "cli/format/table.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "database-tools/participant_database.h"
 
 namespace vow::cli {
@@ -172,8 +173,8 @@ Exit doctor(const Context& context, const DoctorFlags& flags) {
   if (!flags.sql_dialect.empty()) return print_sql(context, flags.sql_dialect);
 
   if (flags.orphans && flags.fix) {
-    throw CommandFailed(
-        {"--fix and --orphans are mutually exclusive", "--fix", "", "Run them separately.", "VOW-4005"});
+    throw CommandFailed({"--fix and --orphans are mutually exclusive", "--fix", "", "Run them separately.",
+                         codes::invalid_arguments});
   }
 
   if (flags.orphans) return run_orphans_command(context, flags.databases, flags.offline);

@@ -12,6 +12,7 @@
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "database-tools/seata_branches.h"
 
 namespace vow::cli {
@@ -123,8 +124,8 @@ void print_text(const Context& context, const std::vector<PreparedBranchInfo>& o
 
 Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, bool offline) {
   if (!context.cluster.empty() && offline) {
-    throw CommandFailed(
-        {"--cluster excludes --offline", "--cluster", "it selects a running cluster", "", "VOW-4005"});
+    throw CommandFailed({"--cluster excludes --offline", "--cluster", "it selects a running cluster", "",
+                         codes::invalid_arguments});
   }
 
   const Databases databases = open_databases(context, flags);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
+#include "common/errors/codes.h"
 
 namespace vow::cli {
 namespace {
@@ -23,7 +24,7 @@ namespace {
 constexpr std::uint64_t digest_chunk_bytes = 1 << 20;
 
 vow::error cannot_write_dump(std::string cause) {
-  return vow::error({.code = "VOW-4031",
+  return vow::error({.code = codes::cannot_write_the_destination,
                      .message = std::move(cause),
                      .remedy = "Pass a new or empty directory, in a writable directory with free space.",
                      .xid = {}});
@@ -123,7 +124,7 @@ FileDigest seal_dump_file(const std::string& path, const std::stop_token& stop) 
 
 vow::error dump_failed(std::string message, std::string remedy) {
   return vow::error(
-      {.code = "VOW-4052", .message = std::move(message), .remedy = std::move(remedy), .xid = {}});
+      {.code = codes::dump_failed, .message = std::move(message), .remedy = std::move(remedy), .xid = {}});
 }
 
 vow::error dump_interrupted() { return dump_failed("the dump was interrupted", ""); }

@@ -25,6 +25,7 @@
 #include "cli/format/time.h"
 #include "common/base/scope_exit.h"
 #include "common/base/strings.h"
+#include "common/errors/codes.h"
 #include "common/types/xid.h"
 #include "coordinator/server/serve.h"
 #include "coordinator/service/types/routes.h"
@@ -94,7 +95,7 @@ void with_dump_errors(const DatabaseDump& dump, Task&& task) {
     const auto* coded = dynamic_cast<const vow::error*>(&exception);
     throw CommandFailed({"cannot dump " + sanitize(dump.target.resources.front()), dump.target.url.redacted,
                          error_message(exception), coded != nullptr ? coded->remedy() : std::string(),
-                         coded != nullptr ? coded->code() : std::string("VOW-4052")});
+                         coded != nullptr ? coded->code() : std::string(codes::dump_failed)});
   }
 }
 
@@ -118,7 +119,7 @@ DatabaseDumps select_dumps(const Context& context, const DatabaseFlags& flags) {
           {"the database has no resource name", target.url.redacted,
            "a dump pauses the commits of named resources",
            "Pass --db RESOURCE=URL for each name that the services use; see `vow participants`.",
-           "VOW-4005"});
+           codes::invalid_arguments});
     }
 
     // The names appear in the output. The coordinator compares Seata's without their passwords.
@@ -130,7 +131,7 @@ DatabaseDumps select_dumps(const Context& context, const DatabaseFlags& flags) {
     if (!file_names.insert(file_name).second) {
       throw CommandFailed({"two databases would be written to " + file_name, target.url.redacted, "",
                            "Give each resource one URL. The first resource of a database names its file.",
-                           "VOW-4005"});
+                           codes::invalid_arguments});
     }
 
     limit_connect_time(context, target.url);
@@ -140,8 +141,10 @@ DatabaseDumps select_dumps(const Context& context, const DatabaseFlags& flags) {
 }
 
 vow::misuse snapshot_rejected(const std::string& cause, const std::string& remedy) {
-  return vow::misuse(
-      {.code = "VOW-5088", .message = "cannot open a snapshot: " + cause, .remedy = remedy, .xid = {}});
+  return vow::misuse({.code = codes::snapshot_rejected,
+                      .message = "cannot open a snapshot: " + cause,
+                      .remedy = remedy,
+                      .xid = {}});
 }
 
 // Throws if the database has a recent commit that the hold would not have paused. Unlike the SDK's check, this
@@ -178,7 +181,8 @@ client_options dump_client_options(const Context& context) {
   unrestricted.cluster.clear();
   if (unrestricted.clusters().size() > 1) {
     throw CommandFailed({dump_error_prefix, "", "the endpoints list several clusters",
-                         "Stop the services, and dump each database with its own tool.", "VOW-5088"});
+                         "Stop the services, and dump each database with its own tool.",
+                         codes::snapshot_rejected});
   }
 
   client_options options = context.sdk_options();
@@ -295,7 +299,7 @@ Exit report_dump(const Context& context, const DatabaseDumps& dumps, const JsonO
     context.report({"the snapshot does not cover the tables that do not use InnoDB", dump.file_name,
                     sanitize(fmt::format("{}", fmt::join(dump.plan.uncovered_tables, ", "))),
                     "Their rows may be from a later moment. Convert them with ALTER TABLE ... ENGINE=InnoDB.",
-                    "VOW-4053"});
+                    codes::tables_not_covered});
     result = Exit::degraded;
   }
   return result;
@@ -333,7 +337,7 @@ Exit write_dump(const Context& context, const DumpFlags& flags, std::stop_source
 
 // Replaces the remedies that name options of the SDK.
 std::string dump_remedy(const vow::error& failure) {
-  if (failure.code() == "VOW-5087") {
+  if (failure.code() == codes::no_consistent_snapshot) {
     return "See `vow status`. If the holds expire, run the dump closer to the databases.";
   }
   return Poco::replace(failure.remedy(), "allow_unknown", "--allow-unknown");

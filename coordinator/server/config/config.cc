@@ -6,6 +6,7 @@
 
 #include "common/base/strings.h"
 #include "common/base/units.h"
+#include "common/errors/codes.h"
 #include "common/errors/did_you_mean.h"
 #include "common/net/network.h"
 #include "common/net/socket.h"
@@ -41,17 +42,17 @@ Diagnostic unknown_key(const RawSetting& setting) {
   for (const Key& key : config_keys()) names.emplace_back(key.name);
   return {fmt::format("unknown setting {}", setting.key), setting.origin, "",
           fmt::format("Did you mean {}? See docs/reference/configuration.md.", nearest(setting.key, names)),
-          "VOW-1001"};
+          codes::invalid_configuration};
 }
 
 Diagnostic invalid_value(const Key& key, const RawSetting& setting) {
   return {fmt::format("invalid {} value '{}'", setting.key, setting.value), setting.origin,
           fmt::format("expected {}", allowed_values(key.type())),
-          fmt::format("The default is '{}'.", key.default_value), "VOW-1001"};
+          fmt::format("The default is '{}'.", key.default_value), codes::invalid_configuration};
 }
 
 Diagnostic conflict_error(std::string message, std::string cause, std::string remedy) {
-  return {std::move(message), "", std::move(cause), std::move(remedy), "VOW-1001"};
+  return {std::move(message), "", std::move(cause), std::move(remedy), codes::invalid_configuration};
 }
 
 void require_dialable(const char* section, const Endpoint& address, std::vector<Diagnostic>& errors) {
@@ -87,7 +88,7 @@ void check_security(const server::ServeConfig& config, std::vector<Diagnostic>& 
                       "Run `vow cert create-ca`, `vow cert create-node HOST...` and `vow cert create-client "
                       "admin`, and add the flags that they print. On an isolated network, add --insecure "
                       "instead.",
-                      "VOW-1014"});
+                      codes::listener_without_access_control});
     return;
   }
 }
@@ -96,7 +97,7 @@ void check_seata(const server::ServeConfig& config, std::vector<Diagnostic>& err
   const auto& seata = config.seata;
   if (const auto networks = net::parse_networks(seata.allow); !networks) {
     errors.push_back({fmt::format("invalid seata.allow value '{}'", seata.allow), "", networks.error(),
-                      "List networks such as 10.0.0.0/8,fd00::/8.", "VOW-1001"});
+                      "List networks such as 10.0.0.0/8,fd00::/8.", codes::invalid_configuration});
   }
 
   if (seata.tls && !config.tls.is_enabled()) {
@@ -122,7 +123,7 @@ void check_seata(const server::ServeConfig& config, std::vector<Diagnostic>& err
                       "Seata participants send no credentials, so only their network can identify them",
                       "Set seata.allow to the networks of the clients. For seata.listen, seata.tls with "
                       "client certificates is an alternative.",
-                      "VOW-1014"});
+                      codes::listener_without_access_control});
   };
   if (!seata.tls) require_allow("seata.listen", seata.listen);
   require_allow("seata.metadata_listen", seata.metadata_listen);
@@ -156,7 +157,8 @@ void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& er
     errors.push_back({fmt::format("the memory budget of {} is too small", format_size(budget)),
                       setting("memory.budget").origin,
                       fmt::format("a node needs at least {}", format_size(server::min_memory_budget_bytes)),
-                      "Raise the container's memory limit, or memory.budget if it is set.", "VOW-1027"});
+                      "Raise the container's memory limit, or memory.budget if it is set.",
+                      codes::memory_budget_too_small});
     return;
   }
 
@@ -217,7 +219,7 @@ std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
   if (const auto links = server::parse_console_links(config.http.consoles); !links) {
     errors.push_back({"invalid http.consoles value", "", links.error(),
                       "List the consoles as in 17=https://vow-a.example.com,42=https://vow-b.example.com.",
-                      "VOW-1001"});
+                      codes::invalid_configuration});
   }
 
   check_security(config, errors);
@@ -282,7 +284,8 @@ ParsedSettings settings_from_environment(const Environment& environment) {
     const std::string suggestion = nearest(variable, variables);
     if (!has_section_prefix(variable) && edit_distance(variable, suggestion) > 2) continue;
     parsed.errors.push_back({fmt::format("unknown environment variable {}", variable), "environment", "",
-                             fmt::format("Did you mean {}? If not, unset it.", suggestion), "VOW-1001"});
+                             fmt::format("Did you mean {}? If not, unset it.", suggestion),
+                             codes::invalid_configuration});
   }
   return parsed;
 }

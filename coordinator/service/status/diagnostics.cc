@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "common/base/units.h"
+#include "common/errors/codes.h"
 #include "coordinator/service/txn/txn_view.h"
 
 namespace vow::services {
@@ -403,7 +404,7 @@ wire::Finding& add_finding(Findings& findings, std::string kind, Severity severi
 }
 
 std::string database_remedy(std::string_view error) {
-  if (error.find("VOW-5263") == std::string_view::npos) {
+  if (error.find(codes::sqlite_phase_two_failed) == std::string_view::npos) {
     return "Fix the database, which may be down, or the service's access to it. Vow retries automatically.";
   }
   return "SQLite admits one writer at a time, so a long branch or another writer may be the only cause. Vow "
@@ -412,7 +413,8 @@ std::string database_remedy(std::string_view error) {
 
 std::string phase_two_remedy(std::string_view error) {
   for (const std::string_view code :
-       {"VOW-5016", "VOW-5017", "VOW-5222", "VOW-5223", "VOW-5258", "VOW-5259"}) {
+       {codes::branch_record_missing, codes::rollback_of_committed_branch, codes::branch_committed_manually,
+        codes::branch_lost, codes::sqlite_branch_not_found, codes::sqlite_record_contradicts_the_outcome}) {
     if (error.find(code) == std::string_view::npos) continue;
     return fmt::format(
         "The database has lost a branch, or has finished it with the other outcome. Retries cannot repair "

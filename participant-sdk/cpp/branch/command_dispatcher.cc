@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/errors/codes.h"
 #include "participant-sdk/cpp/propagation/context.h"
 #include "participant-sdk/cpp/support/errors.h"
 #include "participant-sdk/cpp/support/trace_span.h"
@@ -24,8 +25,6 @@ preparation branch_id(const wire::Command& command) {
 std::string resource_name(const wire::Command& command) {
   return command.__isset.step ? command.resource.substr(0, command.resource.find('/')) : command.resource;
 }
-
-constexpr std::string_view ended_by_application_code = "VOW-5217";  // of every kind of database
 
 // Returns a key that is the same for all attempts of a saga step.
 std::string step_key(const wire::Command& command) {
@@ -209,7 +208,7 @@ void CommandDispatcher::transact_step(const wire::Command& command, const std::s
   try {
     run_saga_step_(command, stop, body);
   } catch (const misuse& cause) {
-    if (cause.code() != ended_by_application_code) throw;
+    if (cause.code() != codes::transaction_ended_by_application) throw;
     lock.lock();
     escaped_steps_.emplace(step_key(command), std::current_exception());
     throw;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/errors/codes.h"
 #include "common/types/verdict.h"
 #include "thrift/gen/client/client_types.h"
 
@@ -35,8 +36,8 @@ using txn::Reason;
 
 std::string error_code(const wire::TransactionResponse& response) {
   if (response.reason != 0) return fmt::format("VOW-{}", 2100 + response.reason);
-  if (response.verdict == wire::Verdict::overloaded) return "VOW-3003";
-  if (response.verdict == wire::Verdict::invalid) return "VOW-3004";
+  if (response.verdict == wire::Verdict::overloaded) return codes::api_overloaded;
+  if (response.verdict == wire::Verdict::invalid) return codes::api_invalid;
   return fmt::format("VOW-{}", 2000 + static_cast<int>(response.verdict));
 }
 
@@ -47,7 +48,8 @@ error::details verdict_details(const wire::TransactionResponse& response, const 
   const auto reason = static_cast<Reason>(response.reason);
   const auto verdict = static_cast<txn::Verdict>(response.verdict);
   const bool is_known = result == outcome::rolled_back;
-  const std::string code = is_known || verdict == txn::Verdict::forgotten ? error_code(response) : "VOW-2008";
+  const std::string code =
+      is_known || verdict == txn::Verdict::forgotten ? error_code(response) : codes::outcome_unknown;
 
   std::string cause(reason == Reason::none ? txn::name(verdict) : txn::name(reason));
   const auto limit = txn::limit_setting(reason);

@@ -7,6 +7,7 @@
 
 #include <fmt/ranges.h>
 
+#include "common/errors/codes.h"
 #include "participant-sdk/cpp/databases/doctor/schema_check.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
 
@@ -103,7 +104,7 @@ void check_versions(const sql::query_result& tables, const std::string& column,
 
   std::ranges::sort(without);
   findings.push_back(
-      {severity::info, "VOW-5166",
+      {severity::info, codes::tables_without_version_column,
        fmt::format(
            "expect_version() and advance_version() cannot be used on tables without the column {}: {}",
            column, fmt::join(without, ", ")),

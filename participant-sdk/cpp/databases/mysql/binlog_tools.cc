@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "common/errors/codes.h"
 #include "participant-sdk/cpp/databases/mysql/error_mapping.h"
 #include "participant-sdk/cpp/databases/mysql/session.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
@@ -132,7 +133,7 @@ std::vector<finding> to_findings(const BinlogTools& tools) {
   std::vector<finding> findings;
   if (!tools.working_tables.empty()) {
     findings.push_back(
-        {severity::error, working_tables_code,
+        {severity::error, codes::gh_ost_or_spirit,
          "the database has working tables of gh-ost or Spirit, whose cut-over can make rolled-back work "
          "permanent: " +
              tools.working_tables,
@@ -142,7 +143,7 @@ std::vector<finding> to_findings(const BinlogTools& tools) {
 
   if (!tools.readers.empty()) {
     findings.push_back(
-        {severity::warning, unknown_readers_code,
+        {severity::warning, codes::unknown_reader_of_the_binary_log,
          "these readers of the binary log are not known to be replicas, and may apply rolled-back work: " +
              tools.readers,
          "stop each reader; or, if it is a replica or handles XA ROLLBACK, add its user to the URL as "
@@ -154,7 +155,7 @@ std::vector<finding> to_findings(const BinlogTools& tools) {
 std::vector<finding> check_binlog_privileges(const sql::RunFunction& run) {
   std::vector<finding> findings;
   if (!sees_all_tables(run)) {
-    findings.push_back({severity::info, working_tables_code,
+    findings.push_back({severity::info, codes::gh_ost_or_spirit,
                         "this user sees only some tables, so gh-ost and Spirit cannot be detected",
                         "GRANT REFERENCES on the whole database TO the user, which reveals no rows"});
   }
@@ -163,7 +164,7 @@ std::vector<finding> check_binlog_privileges(const sql::RunFunction& run) {
   if (settings.has_binary_log && !list_reader_threads(run, settings) && !sees_all_sessions(run)) {
     const bool needs_process = settings.is_mariadb || !settings.has_performance_schema;
     findings.push_back(
-        {severity::info, unknown_readers_code,
+        {severity::info, codes::unknown_reader_of_the_binary_log,
          "this user does not see other sessions, so readers of the binary log cannot be detected",
          needs_process ? "GRANT PROCESS ON *.* TO the user"
                        : "GRANT SELECT on performance_schema.threads and "

@@ -11,9 +11,6 @@
 
 namespace vow::mysql {
 
-inline constexpr const char* working_tables_code = "VOW-5147";
-inline constexpr const char* unknown_readers_code = "VOW-5148";
-
 // The tools that a user can see. Each member is a short list for display, or empty.
 struct BinlogTools {
   std::string working_tables{};  // of gh-ost and Spirit, in the session's database

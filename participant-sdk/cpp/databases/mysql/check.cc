@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "common/errors/codes.h"
 #include "participant-sdk/cpp/databases/doctor/schema_check.h"
 #include "participant-sdk/cpp/databases/mysql/binlog_tools.h"
 #include "participant-sdk/cpp/databases/mysql/branch_table.h"
@@ -50,14 +51,14 @@ Settings read_settings(Session& conn) {
 // Checks the server's version, replication mode and writability.
 void check_server(const Settings& variables, const std::string& version, std::vector<finding>& findings) {
   if (!keeps_prepared(ServerVersion::parse(version))) {
-    findings.push_back({severity::error, "VOW-5130",
+    findings.push_back({severity::error, codes::database_version_unsupported,
                         "server version " + version + " rolls back prepared transactions on disconnect",
                         "upgrade to MariaDB 10.5 or MySQL 5.7.7, or later"});
   }
 
   if (is_on(variables, "wsrep_on")) {
     findings.push_back(
-        {severity::error, "VOW-5131",
+        {severity::error, codes::galera_or_group_replication,
          "the server is a node of a Galera cluster (wsrep_on), which does not replicate prepared "
          "transactions",
          "use a server outside the cluster, with standard replication"});
@@ -65,7 +66,7 @@ void check_server(const Settings& variables, const std::string& version, std::ve
 
   if (!value_of(variables, "group_replication_group_name").empty()) {
     findings.push_back(
-        {severity::warning, "VOW-5131",
+        {severity::warning, codes::galera_or_group_replication,
          "the server uses group replication, which is untested with Vow: a failover may lose prepared "
          "transactions",
          "use a server outside the group, or use single-primary mode and finish all prepared transactions "
@@ -73,7 +74,8 @@ void check_server(const Settings& variables, const std::string& version, std::ve
   }
 
   if (is_on(variables, "read_only") || is_on(variables, "super_read_only")) {
-    findings.push_back({severity::error, "VOW-5133", "the server is read_only and may be a replica",
+    findings.push_back({severity::error, codes::database_read_only,
+                        "the server is read_only and may be a replica",
                         "connect to the primary, or SET GLOBAL read_only = 0"});
   }
 }
@@ -83,7 +85,7 @@ void check_durability(const Settings& variables, std::vector<finding>& findings)
   const std::string flush = value_of(variables, "innodb_flush_log_at_trx_commit");
   if (flush != "1") {
     findings.push_back(
-        {severity::error, "VOW-5132",
+        {severity::error, codes::commits_not_durable,
          "innodb_flush_log_at_trx_commit is " + flush + ": a power failure can lose prepared transactions",
          "SET GLOBAL innodb_flush_log_at_trx_commit = 1, and update the server's configuration file"});
   }
@@ -91,7 +93,7 @@ void check_durability(const Settings& variables, std::vector<finding>& findings)
   const std::string method = value_of(variables, "innodb_flush_method");
   const bool skips_fsync = method == "nosync" || method == "O_DIRECT_NO_FSYNC";
   if (value_of(variables, "innodb_doublewrite") == "OFF" || skips_fsync) {
-    findings.push_back({severity::warning, "VOW-5143",
+    findings.push_back({severity::warning, codes::torn_pages,
                         "innodb_doublewrite is " + value_of(variables, "innodb_doublewrite") +
                             " and innodb_flush_method " + method +
                             ": a power failure can cause torn pages and lose prepared transactions",
@@ -100,7 +102,7 @@ void check_durability(const Settings& variables, std::vector<finding>& findings)
   }
 
   if (is_on(variables, "log_bin") && value_of(variables, "sync_binlog") != "1") {
-    findings.push_back({severity::warning, "VOW-5146",
+    findings.push_back({severity::warning, codes::replication_can_lose_writes,
                         "sync_binlog is " + value_of(variables, "sync_binlog") +
                             ": after a power failure, replicas may diverge from the primary",
                         "SET GLOBAL sync_binlog = 1, and update the server's configuration file"});
@@ -114,7 +116,7 @@ void check_replication(const Settings& variables, const ServerVersion& version,
   const std::string prefix = has_new_names ? "rpl_semi_sync_source_" : "rpl_semi_sync_master_";
   if (!is_on(variables, prefix + "enabled")) {
     if (sql::number(value_of(variables, "replicas")) > 0) {
-      findings.push_back({severity::info, "VOW-5146",
+      findings.push_back({severity::info, codes::replication_can_lose_writes,
                           "replication is asynchronous: a failover can lose prepared transactions",
                           "enable semi-synchronous replication, or accept the risk"});
     }
@@ -123,7 +125,7 @@ void check_replication(const Settings& variables, const ServerVersion& version,
 
   const auto warn = [&](const std::string& name, const char* required) {
     findings.push_back(
-        {severity::warning, "VOW-5146",
+        {severity::warning, codes::replication_can_lose_writes,
          name + " is " + value_of(variables, name) +
              ": the server can acknowledge a write that no replica has",
          "SET GLOBAL " + name + " = " + required + ", and update the server's configuration file"});
@@ -137,7 +139,7 @@ void check_replication(const Settings& variables, const ServerVersion& version,
 
   if (version.is_mariadb) {
     findings.push_back(
-        {severity::info, "VOW-5146",
+        {severity::info, codes::replication_can_lose_writes,
          "a failover of MariaDB can lose prepared transactions, even with semi-synchronous replication",
          "prefer a restart to a failover; see docs/operate/runbooks/database-failover.md"});
   }
@@ -149,7 +151,7 @@ void check_connection_limit(const Settings& variables, std::uint32_t pool_size,
   const std::string text = value_of(variables, "max_connections");
   const unsigned long limit = std::strtoul(text.c_str(), nullptr, 10);
   if (text.empty() || limit > pool_size) return;
-  findings.push_back({severity::warning, "VOW-5141",
+  findings.push_back({severity::warning, codes::database_connection_limit,
                       "the server allows " + text + " connections, and one process may hold " +
                           std::to_string(pool_size) + ", each until its branch finishes",
                       "SET GLOBAL max_connections = " + std::to_string(4 * pool_size) +
@@ -166,7 +168,7 @@ void check_tables(Session& conn, std::vector<finding>& findings) {
   for (const auto& row : others.rows) {
     names += (names.empty() ? "" : ", ") + sql::text(row.at(0)) + " (" + sql::text(row.at(1)) + ")";
   }
-  findings.push_back({severity::warning, "VOW-5144",
+  findings.push_back({severity::warning, codes::mysql_non_transactional_engine,
                       "changes to these tables cannot be prepared or rolled back: " + names,
                       "ALTER TABLE ... ENGINE = InnoDB, or keep them out of transactions"});
 }
@@ -180,7 +182,7 @@ void check_proxy(Session& conn, std::vector<finding>& findings) {
   if (server_id == handshake_id) return;
 
   findings.push_back(
-      {severity::error, "VOW-5137",
+      {severity::error, codes::database_proxy_or_pooler,
        "a proxy (such as MaxScale or ProxySQL) is in front of the server and may route the statements of one "
        "branch to several servers or sessions",
        "connect directly to the server, or pin each connection to one session on the primary"});
@@ -188,7 +190,7 @@ void check_proxy(Session& conn, std::vector<finding>& findings) {
 
 void check_privileges(Session& conn, std::vector<finding>& findings) {
   if (const auto problem = conn.try_run("XA RECOVER")) {
-    findings.push_back({severity::error, "VOW-5138",
+    findings.push_back({severity::error, codes::cannot_list_prepared_transactions,
                         std::string("this user is not allowed to list prepared transactions (XA RECOVER: ") +
                             problem->message + ")",
                         "on MySQL 8: GRANT XA_RECOVER_ADMIN ON *.* TO the user"});
@@ -197,7 +199,7 @@ void check_privileges(Session& conn, std::vector<finding>& findings) {
   if (conn.is_mariadb()) return;
   if (const auto problem = conn.try_run("SELECT COUNT(*) FROM performance_schema.data_lock_waits")) {
     findings.push_back(
-        {severity::warning, "VOW-5127",
+        {severity::warning, codes::database_access_denied,
          std::string("cross-database deadlocks cannot be detected and last until a lock timeout (") +
              problem->message + ")",
          "GRANT SELECT ON performance_schema.* TO the user"});
@@ -249,7 +251,7 @@ std::vector<finding> check_settings(const Settings& variables, const std::string
   const std::string engine = value_of(variables, "default_storage_engine");
   if (engine != "InnoDB") {
     findings.push_back(
-        {severity::warning, "VOW-5144",
+        {severity::warning, codes::mysql_non_transactional_engine,
          "default_storage_engine is " + engine + ", which does not support transactions",
          "SET GLOBAL default_storage_engine = InnoDB, and update the server's configuration file"});
   }
@@ -285,7 +287,7 @@ std::vector<finding> diagnose(Session& conn, const options& opts) {
   const sql::RunFunction run = [&](const std::string& query) { return conn.run(query); };
   if (is_replica(run).value_or(false)) {
     findings.push_back(
-        {severity::warning, "VOW-5133", "the server is configured as a replica",
+        {severity::warning, codes::database_read_only, "the server is configured as a replica",
          "connect to the primary, unless this is the active server of a circular replication"});
   }
 
@@ -318,8 +320,9 @@ void throw_if_unusable(const std::vector<finding>& findings, const options& opts
 
     // The pools reject a read-only server in any case.
     const char* const alternative =
-        item.code == "VOW-5133" ? ""
-                                : "; or accept the risk by adding this code to options::ignored_findings";
+        item.code == codes::database_read_only
+            ? ""
+            : "; or accept the risk by adding this code to options::ignored_findings";
     throw misuse({.code = item.code,
                   .message = "the database " + database + " is misconfigured: " + item.message,
                   .remedy = item.remedy + alternative,

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "common/errors/codes.h"
 #include "participant-sdk/cpp/databases/doctor/schema_check.h"
 #include "participant-sdk/cpp/databases/postgres/branch_table.h"
 #include "participant-sdk/cpp/databases/postgres/errors.h"
@@ -84,11 +85,11 @@ std::string durability_remedy(std::string_view name) {
 void check_prepared_transactions(const ServerSettings& settings, std::vector<finding>& findings) {
   const std::int64_t connections = settings.max_connections;
   if (settings.max_prepared == 0) {
-    findings.push_back({severity::error, "VOW-5114",
+    findings.push_back({severity::error, codes::postgresql_max_prepared_transactions,
                         "max_prepared_transactions is 0: prepared transactions are disabled",
                         alter_system_remedy("max_prepared_transactions", connections)});
   } else if (settings.max_prepared < connections) {
-    findings.push_back({severity::warning, "VOW-5114",
+    findings.push_back({severity::warning, codes::postgresql_max_prepared_transactions,
                         "max_prepared_transactions is " + std::to_string(settings.max_prepared) +
                             ", less than max_connections (" + std::to_string(connections) +
                             "): transactions roll back when the limit is reached",
@@ -96,7 +97,7 @@ void check_prepared_transactions(const ServerSettings& settings, std::vector<fin
   }
 
   if (!settings.can_list_prepared) {
-    findings.push_back({severity::error, "VOW-5138",
+    findings.push_back({severity::error, codes::cannot_list_prepared_transactions,
                         "this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash",
                         "run: grant select on pg_catalog.pg_prepared_xacts to the connecting role"});
   }
@@ -105,26 +106,27 @@ void check_prepared_transactions(const ServerSettings& settings, std::vector<fin
 void check_durability(const ServerSettings& settings, const options& opts, std::vector<finding>& findings) {
   const auto level = opts.allow_non_durable ? severity::warning : severity::error;
   if (settings.fsync == "off") {
-    findings.push_back({level, "VOW-5132", "fsync is off: a power failure can lose prepared transactions",
+    findings.push_back({level, codes::commits_not_durable,
+                        "fsync is off: a power failure can lose prepared transactions",
                         durability_remedy("fsync")});
   }
 
   if (settings.full_page_writes == "off") {
     findings.push_back(
-        {level, "VOW-5143",
+        {level, codes::torn_pages,
          "full_page_writes is off: a power failure can cause torn pages and lose prepared transactions",
          durability_remedy("full_page_writes")});
   }
 
   if (settings.synchronous_commit != "on" && settings.synchronous_commit != "remote_apply") {
-    findings.push_back({severity::info, "VOW-5118",
+    findings.push_back({severity::info, codes::postgresql_asynchronous_commit,
                         "synchronous_commit is " + settings.synchronous_commit +
                             " for other sessions; branches set it on for themselves",
                         "no action is needed"});
   }
 
   if (settings.replicas > 0 && settings.has_no_sync_standby) {
-    findings.push_back({severity::info, "VOW-5146",
+    findings.push_back({severity::info, codes::replication_can_lose_writes,
                         "replication is asynchronous: a failover can lose prepared transactions",
                         "list the failover candidates in synchronous_standby_names, or accept the risk"});
   }
@@ -132,7 +134,7 @@ void check_durability(const ServerSettings& settings, const options& opts, std::
 
 void check_server(const ServerSettings& settings, const options& opts, std::vector<finding>& findings) {
   if (settings.version < min_version) {
-    findings.push_back({severity::error, "VOW-5130",
+    findings.push_back({severity::error, codes::database_version_unsupported,
                         "the server's version is " + std::to_string(settings.version / 10'000) +
                             ", but 12 or later is required",
                         "upgrade the server"});
@@ -140,10 +142,10 @@ void check_server(const ServerSettings& settings, const options& opts, std::vect
 
   if (settings.is_standby) {
     findings.push_back(
-        {severity::error, "VOW-5133", "the server is a standby and does not accept writes",
+        {severity::error, codes::database_read_only, "the server is a standby and does not accept writes",
          "connect to the primary: add target_session_attrs=read-write to the connection string"});
   } else if (settings.is_read_only) {
-    findings.push_back({severity::error, "VOW-5133",
+    findings.push_back({severity::error, codes::database_read_only,
                         "default_transaction_read_only is on: branches cannot write",
                         "set default_transaction_read_only = off for this role and database"});
   }
@@ -152,14 +154,14 @@ void check_server(const ServerSettings& settings, const options& opts, std::vect
   const auto pool_size = static_cast<std::int64_t>(opts.max_connections);
   if (available < pool_size) {
     findings.push_back(
-        {severity::warning, "VOW-5141",
+        {severity::warning, codes::database_connection_limit,
          "the server allows " + std::to_string(available) + " connections, and one process may use " +
              std::to_string(pool_size),
          alter_system_remedy("max_connections", 2 * pool_size) + "; or lower the size of the pool"});
   }
 
   if (!settings.session_timeouts.empty()) {
-    findings.push_back({severity::info, "VOW-5123",
+    findings.push_back({severity::info, codes::postgresql_idle_timeout,
                         "the server terminates idle sessions: " + settings.session_timeouts,
                         "keep branches within these timeouts; prepared branches are not affected"});
   }
@@ -180,7 +182,7 @@ void check_owners(sql::connection& conn, std::vector<finding>& findings) {
 
   const std::string owner = sql::text(others[1]);
   findings.push_back(
-      {severity::warning, "VOW-5112",
+      {severity::warning, codes::postgresql_wrong_role_or_database,
        "the connecting role cannot commit or roll back branches prepared by " + owner,
        "connect all processes of this resource as the same role: " + owner + ", or a superuser"});
 }
@@ -192,7 +194,7 @@ void check_automatic_rollback(sql::connection& conn, std::vector<finding>& findi
   const std::string threshold = sql::text(setting.rows.at(0).at(0));
   if (threshold.empty() || threshold == "0") return;
 
-  findings.push_back({severity::error, "VOW-5110",
+  findings.push_back({severity::error, codes::postgresql_misconfigured,
                       "adaptive_autovacuum.open_transaction_threshold is " + threshold +
                           ": the server can roll back a prepared branch whose transaction has committed",
                       "set it to 0 in the server parameters of Azure Database for PostgreSQL"});
@@ -227,7 +229,7 @@ void check_pooler(const sql::connection& conn, std::int64_t backend, const optio
                   std::vector<finding>& findings) {
   if (conn.session_id() == backend || opts.phase_two_connect) return;
   findings.push_back(
-      {severity::warning, "VOW-5137",
+      {severity::warning, codes::database_proxy_or_pooler,
        "a connection pooler is in front of the server: if work that waits for locks takes all of its server "
        "connections, the commits that would release those locks wait until the work times out",
        "connect phase two (phase_two_connect, PhaseTwoDSN in Go, or the agent's url) to the server or to a "
@@ -256,7 +258,8 @@ std::vector<finding> check(Session& conn, const options& opts) {
 }
 
 bool prevents_only_prepare(const finding& item) {
-  return item.level == severity::error && (item.code == "VOW-5114" || item.code == "VOW-5138");
+  return item.level == severity::error && (item.code == codes::postgresql_max_prepared_transactions ||
+                                           item.code == codes::cannot_list_prepared_transactions);
 }
 
 void throw_if_unusable(const std::vector<finding>& found) {
@@ -268,7 +271,7 @@ void throw_if_unusable(const std::vector<finding>& found) {
     remedies += (remedies.empty() ? "" : "; ") + item.remedy;
 
     // Only a resource has this option. The agent and `vow doctor` report the same findings.
-    if (item.code == "VOW-5132" || item.code == "VOW-5143")
+    if (item.code == codes::commits_not_durable || item.code == codes::torn_pages)
       remedies += "; or, for tests, allow it with options::allow_non_durable";
   }
   if (!problems.empty()) throw failures::misconfigured(problems, remedies);

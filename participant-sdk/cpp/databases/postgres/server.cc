@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "common/base/scope_exit.h"
+#include "common/errors/codes.h"
 #include "participant-sdk/cpp/databases/postgres/check.h"
 #include "participant-sdk/cpp/databases/postgres/xa_branch.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
@@ -50,7 +51,8 @@ void Server::set_up() {
   const std::vector<finding> found = check(connections_.connect(), options_);
   for (const finding& item : found) {
     if (item.level == severity::error && !prevents_only_prepare(item)) throw_if_unusable(found);
-    if (item.code == "VOW-5137") startup_warnings_.push_back(item);  // a pooler without phase_two_connect
+    if (item.code == codes::database_proxy_or_pooler)
+      startup_warnings_.push_back(item);  // a pooler without phase_two_connect
   }
   can_prepare_ = std::ranges::none_of(found, prevents_only_prepare);
 

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/errors/codes.h"
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/databases/sql/branch_table.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
@@ -159,7 +160,7 @@ bool Store::remove_expired_markers(const expiry_scope& scope) {
                    fmt::format(fmt::runtime(dialect_.delete_oldest), markers, is_expired, "deadline", count));
     } catch (const error& cause) {
       // Ignore a lock timeout. It means that an old branch is still prepared, which the scan has reported.
-      if (cause.code() != "VOW-5231") throw;
+      if (cause.code() != codes::mysql_lock_wait_timeout) throw;
       return false;
     }
     if (count < delete_batch_rows) return false;

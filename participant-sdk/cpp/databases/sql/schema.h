@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "common/errors/codes.h"
+
 #include "vow/record.h"
 #include "vow/row.h"
 
@@ -33,7 +35,7 @@ inline constexpr TableSchema branch_schema{
     .columns = "xid branch nonce kind action state payload created_at deadline",
     .privileges = "select, insert, update, delete",
     .needed_by = "actions (tcc, hooks)",
-    .code = "VOW-5122",
+    .code = codes::vow_branch,
     .postgres =
         "create table if not exists vow_branch (xid text collate \"C\" not null, branch text not null, nonce "
         "bigint not null, kind text not null, action text not null, state text not null, payload bytea, "
@@ -61,7 +63,7 @@ inline constexpr TableSchema fence_schema{
     .columns = "name token",
     .privileges = "select, insert, update",
     .needed_by = "calls to fence()",
-    .code = "VOW-5167",
+    .code = codes::vow_fence,
     .is_written_by_work = true,
     .postgres = "create table if not exists vow_fence (name text primary key, token bigint not null)",
     // Names are VARBINARY so that no collation treats distinct names as equal.
@@ -76,7 +78,7 @@ inline constexpr TableSchema marker_schema{
     .columns = "scope deadline xid branch nonce probes",
     .privileges = "select, insert, update, delete",
     .needed_by = "all resources",
-    .code = "VOW-5168",
+    .code = codes::vow_xa_or_vow_expiry,
     .postgres =
         "create table if not exists vow_xa (scope bigint, deadline bigint, xid text collate \"C\", "
         "branch text collate \"C\", nonce bigint not null, probes bigint not null, "
@@ -92,7 +94,7 @@ inline constexpr TableSchema expiry_schema{
     .columns = "scope deadline",
     .privileges = "select, insert, update",
     .needed_by = "all resources",
-    .code = "VOW-5168",
+    .code = codes::vow_xa_or_vow_expiry,
     .postgres = "create table if not exists vow_expiry (scope bigint primary key, deadline bigint not null)",
     .mysql =
         "CREATE TABLE IF NOT EXISTS vow_expiry (scope BIGINT PRIMARY KEY, deadline BIGINT NOT NULL) "
@@ -105,7 +107,7 @@ inline constexpr TableSchema outbox_schema{
     .columns = "seq id topic message_key payload headers xid created_at error",
     .privileges = "select, insert, update, delete",
     .needed_by = "calls to publish()",
-    .code = "VOW-5082",
+    .code = codes::message_table_unavailable,
     .is_written_by_work = true,
     .postgres =
         "create table if not exists vow_outbox (seq bigint generated always as identity (cache 1) primary "
@@ -130,7 +132,7 @@ inline constexpr TableSchema inbox_schema{
     .columns = "consumer id created_at duplicates",
     .privileges = "select, insert, update, delete",
     .needed_by = "calls to once()",
-    .code = "VOW-5082",
+    .code = codes::message_table_unavailable,
     .is_written_by_work = true,
     .postgres =
         "create table if not exists vow_inbox (consumer text collate \"C\", id text collate \"C\", "
@@ -150,7 +152,7 @@ inline constexpr TableSchema resource_schema{
     .columns = "name cluster_id scope",
     .privileges = "select",
     .needed_by = "agents and stateless participants",
-    .code = "VOW-5171",
+    .code = codes::vow_resource,
     .is_for_agents = true,
     .postgres =
         "create table if not exists vow_resource (name text collate \"C\", cluster_id bigint, "

@@ -5,6 +5,7 @@
 #include <new>
 #include <set>
 
+#include "common/errors/codes.h"
 #include "participant-sdk/cpp/databases/sqlite/authorizer.h"
 #include "participant-sdk/cpp/databases/sqlite/branch_table.h"
 #include "participant-sdk/cpp/databases/sqlite/errors.h"
@@ -82,7 +83,7 @@ void Database::close() noexcept {
 
 void Database::throw_if_unusable(const std::vector<finding>& found) const {
   for (const finding& item : found) {
-    const bool is_accepted = item.code == "VOW-5132" && options_.allow_non_durable;
+    const bool is_accepted = item.code == codes::commits_not_durable && options_.allow_non_durable;
     if (item.level != severity::error || is_accepted) continue;
     throw misuse({item.code, path_ + " is misconfigured: " + item.message, item.remedy, {}});
   }
@@ -203,19 +204,20 @@ std::vector<finding> check_library() {
   std::vector<finding> findings;
   if (api->compileoption_used("ENABLE_PREUPDATE_HOOK") == 0 || api->libversion_number() < 3'037'000) {
     findings.push_back(
-        {severity::error, "VOW-5130",
+        {severity::error, codes::database_version_unsupported,
          std::string("SQLite ") + api->libversion() + " cannot report which rows a statement changes",
          "link SQLite 3.37 or later, compiled with SQLITE_ENABLE_PREUPDATE_HOOK"});
   }
 
   if (api->threadsafe() == 0) {
-    findings.push_back({severity::error, "VOW-5130", "SQLite is compiled without SQLITE_THREADSAFE",
+    findings.push_back({severity::error, codes::database_version_unsupported,
+                        "SQLite is compiled without SQLITE_THREADSAFE",
                         "link a thread-safe build: phase two runs on the client's threads"});
   }
 
   if (api->libversion_number() < 3'051'003) {
     findings.push_back(
-        {severity::warning, "VOW-5160",
+        {severity::warning, codes::sqlite_wal_corruption_bug,
          std::string("SQLite ") + api->libversion() +
              " can corrupt a database in WAL mode that several connections write to or checkpoint",
          "use SQLite 3.51.3 or later; until then open the file from one process with one connection"});
@@ -227,26 +229,27 @@ std::vector<finding> check_settings(Engine& conn) {
   std::vector<finding> findings;
   const std::string mode = query_text(conn, "PRAGMA main.journal_mode");
   if (mode != "wal") {
-    findings.push_back({severity::info, "VOW-5152", "the journal is in mode " + mode,
+    findings.push_back({severity::info, codes::sqlite_not_in_wal_mode, "the journal is in mode " + mode,
                         "no action is needed: opening the resource switches it to WAL permanently"});
   }
 
   constexpr std::int64_t synchronous_full = 2;
   if (query_integer(conn, "PRAGMA main.synchronous") < synchronous_full) {
-    findings.push_back({severity::error, "VOW-5132",
+    findings.push_back({severity::error, codes::commits_not_durable,
                         "PRAGMA synchronous is below FULL: a power failure could lose prepared branches",
                         "set it to FULL or EXTRA in on_open, or accept the risk with allow_non_durable"});
   }
 
   const std::string encoding = query_text(conn, "PRAGMA encoding");
   if (encoding != "UTF-8") {
-    findings.push_back({severity::error, "VOW-5154", "the text encoding is " + encoding,
+    findings.push_back({severity::error, codes::sqlite_encoding_not_utf_8, "the text encoding is " + encoding,
                         "copy the data into a database created with PRAGMA encoding = 'UTF-8'"});
   }
 
   if (query_integer(conn, "SELECT count(*) FROM temp.sqlite_schema") > 0) {
     findings.push_back(
-        {severity::error, "VOW-5155", "the connection has temporary tables, views or triggers",
+        {severity::error, codes::sqlite_connection_modified,
+         "the connection has temporary tables, views or triggers",
          "create them on another connection: temporary triggers would fire again at the commit"});
   }
   return findings;

@@ -5,6 +5,7 @@
 
 #include <unistd.h>
 
+#include "common/errors/codes.h"
 #include "participant-sdk/cpp/databases/doctor/schema_check.h"
 #include "participant-sdk/cpp/databases/sqlite/branch_table.h"
 #include "participant-sdk/cpp/databases/sqlite/tables.h"
@@ -21,20 +22,20 @@ void check_tables(Engine& conn, std::vector<finding>& findings) {
 
   for (const auto& [name, target] : schema.all()) {
     if (!target.rejection_reason.empty()) {
-      findings.push_back({severity::warning, "VOW-5159",
+      findings.push_back({severity::warning, codes::sqlite_special_table,
                           "branches may not write to " + name + ": " + target.rejection_reason,
                           "write to it outside Vow transactions, or change the table"});
     }
 
     if (!target.has_rowid()) {
-      findings.push_back({severity::info, "VOW-5159",
+      findings.push_back({severity::info, codes::sqlite_special_table,
                           name + " is WITHOUT ROWID: its rows are tracked by primary key",
                           "no action is needed"});
     }
 
     if (held && target.can_have_triggers() && target.guards != guards::needed_by(target)) {
       findings.push_back(
-          {severity::warning, "VOW-5162",
+          {severity::warning, codes::sqlite_guard_triggers_missing,
            name + " has " + std::to_string(target.guards) + " of its " +
                std::to_string(guards::needed_by(target)) +
                " guard triggers: writes are not blocked while a branch is prepared",
@@ -60,7 +61,7 @@ void check_file(Engine& conn, std::vector<finding>& findings) {
   const std::string path = name;
   const std::string directory = path.substr(0, path.rfind('/') + 1);
   if (::access(path.c_str(), R_OK | W_OK) == 0 && ::access(directory.c_str(), W_OK) == 0) return;
-  findings.push_back({severity::error, "VOW-5151",
+  findings.push_back({severity::error, codes::sqlite_cannot_open_file,
                       "this user cannot write to " + path + " or create files in its directory",
                       "give the application's user write permission on the file and its directory"});
 }
