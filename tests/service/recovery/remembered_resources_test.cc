@@ -186,6 +186,28 @@ TEST_F(RememberedResourcesTest, OrderlyCloseThatLeavesAPreparedBranchIsAFinding)
   EXPECT_THAT(finding_kinds(), ElementsAre("resource_abandoned"));
 }
 
+TEST_F(RememberedResourcesTest, VoteBehindTheSearchForBranchesKeepsItsResource) {
+  // Fill so many pages of the table that the search takes several ticks. It visits the first transaction first.
+  const txn::Xid first = begin();
+  ASSERT_EQ(vote(first, "other"), Verdict::accepted);
+  for (int i = 0; i < 5'000; ++i) ASSERT_EQ(vote(begin(), "other"), Verdict::accepted);
+
+  // An instance leaves, and after each possible delay another one comes, votes and leaves.
+  for (std::uint64_t delay_ms = 0; delay_ms <= 300; delay_ms += 50) {
+    const std::string resource = "r" + std::to_string(delay_ms);
+    const txn::SessionNumber leaving = open_session({{resource}});
+    node.advance(600);
+    coordinator().sessions().close_session(leaving);
+    node.advance(delay_ms);
+
+    const txn::SessionNumber visitor = open_session({{resource}});
+    ASSERT_EQ(vote(first, resource.c_str(), visitor), Verdict::accepted);
+    close_session(visitor);
+    node.advance(600);
+    EXPECT_THAT(remembered(), Contains(resource));
+  }
+}
+
 TEST_F(RememberedResourcesTest, ConfirmationMayFollowTheClose) {
   const txn::SessionNumber session = serve();
   const txn::Xid xid = begin();

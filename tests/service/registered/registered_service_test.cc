@@ -445,5 +445,28 @@ TEST_F(RegisteredVoteTest, NativeCallsRouteOnTheKindOfTheXid) {
   EXPECT_EQ(coordinator().leader_state()->transactions().open().size(), 0u);
 }
 
+TEST_F(RegisteredTest, ResourceIsNotRetiredWhileItsBranchMayRollBack) {
+  const auto retire = [&] {
+    std::string message = "no response";
+    coordinator().admin().retire_resource(
+        "db", [&](const Result<void, Error>& result) { message = result ? "done" : result.error().message; });
+    node.turn();
+    return message;
+  };
+
+  // A service's scan confirms the database.
+  ReconcileRequest request;
+  request.scan.resource = "db";
+  request.scan.process = "service";
+  request.scan.table_id = 7;
+  ASSERT_TRUE(coordinator().sessions().reconcile(request).ok());
+
+  const txn::Xid xid = open_with({{.protocol = xa}});
+  EXPECT_THAT(retire(), ::testing::HasSubstr(to_string(xid)));
+
+  conclude(xid, /*commits=*/true);
+  EXPECT_EQ(retire(), "done");
+}
+
 }  // namespace
 }  // namespace vow::services
