@@ -1,3 +1,14 @@
+// Sends the rows of an outbox to a sink: at least once, in the order of each key, and never too early.
+//
+// A row that a poll can see is not yet safe to send. Its transaction may still be prepared in another
+// database, where a consumer would look for the order that the message announces, and not find it. And a
+// primary can show a commit that its standbys lack, so a failover could lose the work after its message has
+// left. A row with an xid therefore waits until the leader reports its transaction as complete, and each
+// batch is preceded by a write, which returns only once the standbys have everything that was read.
+//
+// A row is deleted only after the sink has accepted it, so a crash in between repeats the message instead of
+// losing it. A row that cannot be sent holds back the later rows of its topic and key, which would otherwise
+// overtake it.
 #include "relay/sink_worker.h"
 
 #include <algorithm>
@@ -123,8 +134,9 @@ Instant SinkWorker::step() {
   return deliver_batch();
 }
 
-// Kafka obeys the last producer to initialize, not the holder of the lock. If the token is still current
-// afterwards, a successor has yet to open its sink, and will shut this one out.
+// Kafka accepts only the producer that has initialized last, whichever relay holds the lock. A deposed relay
+// that opens its sink late would thus shut out its successor, and send stale rows. So check the fencing token
+// after opening: if it is still current, any successor has yet to open its sink, and will shut this one out.
 void SinkWorker::open_sink() {
   close_sink();
   is_open_ = true;  // a failed open() needs close() too
@@ -284,7 +296,8 @@ bool SinkWorker::send(const std::vector<BatchRow*>& rows, const std::vector<mess
   return true;
 }
 
-// Keeps a delivered row behind one that was not delivered, so that a key's last delivery is its newest message.
+// Deletes the delivered rows, except those behind an undelivered row of their key. The retry of that older
+// row would otherwise be the key's last delivery, and a consumer would end with the older state.
 void SinkWorker::remove_delivered(RelayBatch& batch) {
   const std::vector<BatchRow*> delivered = leading_rows(batch, RowState::delivered);
   if (delivered.empty()) return;

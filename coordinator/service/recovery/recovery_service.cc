@@ -1,3 +1,15 @@
+// Answers the recovery scans of participants, and remembers which resources still need one.
+//
+// The leader cannot look into a database, and keeps most votes only in memory. Suppose that the only process
+// of a resource prepares a branch and dies, and that the leader then changes. The new leader knows neither
+// the branch nor the resource. No scan arrives, the branch keeps its locks, and the cluster would report
+// itself as healthy.
+//
+// The name of each served resource is therefore replicated. After a leader change or the expiry of a session,
+// the resource needs a complete scan, and is reported as abandoned if no process is left to perform it. It is
+// forgotten only when it has no process, needs no scan, and has no prepared branch in an open transaction, or
+// when an operator retires it. See "Remembered resources" in docs/protocol.md; rules.h decides the action for
+// each scanned branch.
 #include "coordinator/service/recovery/recovery_service.h"
 
 #include <algorithm>
@@ -54,7 +66,8 @@ std::string describe_operator_cause(const Ruling& ruling) {
   return fmt::format("its outcome is no longer known ({})", ruling.stuck->reason);
 }
 
-// The instances of the previous term may have died with it.
+// Every active resource needs a scan, because its processes may have died with the previous leader, and this
+// one would never see their sessions expire.
 RecoveryService::RecoveryService(LeaderContext& leader, TxnRouter& transactions)
     : leader_(leader), transactions_(transactions) {
   for (const auto& [resource, record] : leader_.machine.resources())
@@ -149,7 +162,9 @@ void RecoveryService::retire(const std::string& resource, Callback<void> done) {
     return;
   }
 
-  // The agent of another database would confirm the rollback. A commit needs its marker, and so fails there.
+  // Retiring forgets the table ID, after which an agent on any database is accepted. An agent on the wrong
+  // one would find the branch missing and confirm its rollback, while the real branch stays prepared. A
+  // commit is not at risk, because confirming it needs the branch's marker, which the wrong database lacks.
   const ScanReport* const report = reports_.find(resource);
   const bool is_database_known = report != nullptr && report->is_confirmed;
   if (const auto xid = is_database_known ? find_uncommitted(resource) : std::nullopt) {

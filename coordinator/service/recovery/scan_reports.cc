@@ -1,3 +1,14 @@
+// Decides when a scan is evidence that a resource has no stuck branch.
+//
+// A branch that is missing from a scan may still be prepared. Scans arrive in pages, from several processes,
+// and can fail halfway. Suppose that a stuck branch is on page 2, and the process dies after page 1.
+// Replacing the report would clear the alert while the branch keeps its locks. A scan that began before
+// another process died can likewise miss that process's last branch, and an agent whose URL is wrong finds
+// nothing at all.
+//
+// Any page can therefore add a finding, but only all pages of one process, in order, can clear one. The need
+// for a scan ends only with a scan whose first page arrived after the need arose. An agent's scan is ignored
+// if its table ID, which identifies the database, differs from the known one.
 #include "coordinator/service/recovery/scan_reports.h"
 
 #include <algorithm>
@@ -239,7 +250,8 @@ bool ScanReports::rejects_agent(const wire::ReconcileRequest& scan, std::uint64_
 
 bool ScanReports::rejects_voter(const std::string& resource, std::int64_t table_id, std::uint64_t now_ms) {
   const auto it = reports_.find(resource);
-  if (it == reports_.end() || it->second.table_id == 0) return true;  // The instances may be elsewhere.
+  // Without a known table ID, nothing shows that a process could finish a branch in the voter's database.
+  if (it == reports_.end() || it->second.table_id == 0) return true;
 
   ScanReport& report = it->second;
   if (report.table_id != table_id) {

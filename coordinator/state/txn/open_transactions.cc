@@ -1,4 +1,15 @@
-// The leader's table of transactions: votes, enlistments and abort tombstones.
+// Records votes and rollbacks in the leader's memory, and keeps a reported rollback final.
+//
+// Only a commit decision is replicated. A rollback writes no record, so nothing in the log prevents a later
+// commit. Suppose that the leader reports a rollback to one service, which undoes its branch, and then
+// forgets the transaction. The initiator's delayed votes and commit request would open it again, and commit
+// the other branches.
+//
+// A transaction that is rolled back therefore leaves a tombstone, which is dropped only when another rule
+// rejects the commit anyway: the deadline, which is part of the xid, has passed, or the session's abort
+// watermark covers the transaction. The tombstones may be lost with the leadership, because the xid also
+// names the only term that can decide it. A later leader treats a transaction of that term without a decision
+// as rolled back.
 #include "coordinator/state/txn/open_transactions.h"
 
 #include <algorithm>

@@ -1,3 +1,14 @@
+// Decides which thread of this process finishes a prepared branch.
+//
+// Three threads may try: the one that runs the transaction, a worker with the leader's command, and recovery.
+// The leader can send its command as soon as it has decided, so the command often arrives while the
+// transaction's thread is still committing the same branch. Both would then use one branch object, and
+// possibly one database connection, neither of which is thread-safe.
+//
+// A thread therefore claims a branch before it uses it, and the thread that prepares a branch has the claim
+// from the start. A command for a claimed branch is kept until the claim is released, and a scan reports the
+// branch as in use. Recently finished branches are remembered, so that a repeated command needs no statement.
+// A branch that this process does not hold, such as one of a dead process, is finished by its name.
 #include "participant-sdk/cpp/branch/phase_two.h"
 
 #include <utility>

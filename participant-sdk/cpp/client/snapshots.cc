@@ -1,4 +1,15 @@
-// Implements client::snapshot() as docs/internals/participant-snapshots.md specifies it.
+// Implements client::snapshot(), which reads several databases at one point between transactions.
+//
+// The branches of a transaction commit at different moments. A transfer has committed in database A and is
+// still prepared in B; a reader that opens a snapshot of each now sees the debit without the credit. Opening
+// both at the same instant would not help.
+//
+// The client therefore requests a *hold*: the leader pauses new commit decisions for these resources, and
+// grants the hold once the decided transactions have committed there. The client opens an ordinary snapshot
+// in each database, and releases the hold. But the leader resumes commits after a time limit, and a new
+// leader knows no hold, so a slow client may have opened a snapshot too late. The application's function runs
+// only if the response to the release says that the hold was intact throughout. Otherwise the attempt is
+// discarded and repeated. docs/internals/participant-snapshots.md is the specification.
 #include <algorithm>
 #include <deque>
 #include <set>

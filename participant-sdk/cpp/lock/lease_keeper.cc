@@ -1,3 +1,14 @@
+// Makes this process give up its named locks before the leader can grant them to another one.
+//
+// The leader cannot tell a dead holder from a partitioned or paused one, so it frees the locks of a lease
+// that is not renewed. The holder gets no notice, and must reach that conclusion first, by its own clock.
+// Suppose that it counted the TTL from the response to a renewal, and that this response was delayed by 5 s.
+// The leader would end the lease and grant the lock, while the old holder still had seconds left.
+//
+// The TTL therefore counts from the moment that the renewal was sent, which precedes the start of the
+// leader's count, and on a clock that includes system suspend. Once it has elapsed, the lease stays lost. A
+// separate thread signals the loss, because the renewing thread may be blocked on the very network that has
+// failed.
 #include "participant-sdk/cpp/lock/lease_keeper.h"
 
 #include <algorithm>

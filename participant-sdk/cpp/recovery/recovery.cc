@@ -1,3 +1,15 @@
+// Finishes the prepared branches that no thread and no command would finish.
+//
+// A process prepares a branch, and dies before its vote reaches the leader. The leader has never heard of the
+// branch and sends no command, so the database keeps its rows locked. The next process finds the branch, but
+// must not simply roll it back: in the database it looks exactly like one whose vote did arrive, and whose
+// transaction has committed elsewhere.
+//
+// Each process therefore lists the prepared branches of its resources periodically, reports them to the
+// cluster that their xid names, and commits or rolls back only on that leader's instruction. Without a
+// response, a branch stays prepared. The same response permits the deletion of the cluster's expired markers
+// and barrier rows. Age alone does not, because a cluster that is restored from a backup needs those rows to
+// learn what has committed.
 #include "participant-sdk/cpp/recovery/recovery.h"
 
 #include <algorithm>
@@ -125,7 +137,8 @@ void Recovery::run_round(const Resource& resource, State& state) {
 
   try_scan(resource, state);
   if (state.has_repaired) {
-    // Scan again, because a finding would otherwise outlive a process that exits now.
+    // Scan again. The last scan has listed a branch that is finished now, and the leader clears a finding
+    // about it only after a complete scan without it. This process may exit before its next round.
     state.has_repaired = false;
     try_scan(resource, state);
   }
@@ -216,7 +229,8 @@ void Recovery::scan(const Resource& resource, State& state) {
   const std::exception_ptr outbox_error = store != nullptr ? read_outbox(*store, state) : nullptr;
   const Consents consents = reconcile(resource, state, found, /*is_scan=*/true);
   if (store == nullptr) return;
-  if (consents.empty() && !resource.role.owns_database()) return;  // The database may be another one.
+  // An agent's URL may lead to the wrong database, so it deletes nothing until a cluster has consented.
+  if (consents.empty() && !resource.role.owns_database()) return;
 
   // Expire only the rows of the clusters that have consented. Those of any other may be the only evidence of
   // its commits, should it have to be restored.

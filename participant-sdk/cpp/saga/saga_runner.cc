@@ -1,3 +1,15 @@
+// Runs a saga's function so that it can resume in another process.
+//
+// The function's variables and its position exist only in this process. Suppose that it has booked a hotel,
+// and the process dies. Another process can only call the function from the start, which would book a second
+// hotel.
+//
+// The function therefore executes no step itself. It sends each step with its position to the coordinator,
+// which records and executes a new step, and returns the stored output of a known one. A second run thus
+// replays the first, and continues where that one has stopped. When no output is available, for example
+// during a long wait or after a lost connection, an exception unwinds the function, and the coordinator
+// starts another run later. A function could catch that exception and return, which would report an
+// unfinished saga as complete. A run that has ended therefore sends no further request.
 #include "participant-sdk/cpp/saga/saga_runner.h"
 
 #include <algorithm>

@@ -1,3 +1,14 @@
+// Keeps one session with the cluster's leader, and replaces it when its connection fails.
+//
+// The leader sends commands to a session, and takes its expiry for the death of the process: it then rolls
+// back the undecided transactions that began in it. Suppose that a connection breaks, and the process opens a
+// new session a moment later. Its transactions continue over the new connection. But no poll keeps the old
+// session alive, so it would expire, and the leader would roll back the work of a healthy process.
+//
+// A replaced session is therefore closed explicitly. Its own connection has usually failed, so every later
+// connection repeats the close until the leader responds, or until a new term has ended all sessions. A new
+// session is used only if it belongs to the same cluster as the earlier ones, and its node is not from before
+// a restore.
 #include "participant-sdk/cpp/session/coordinator_session.h"
 
 #include <algorithm>

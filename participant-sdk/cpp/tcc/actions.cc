@@ -1,3 +1,14 @@
+// Runs the callbacks of TCC actions and hooks, whose requests can be repeated and reordered.
+//
+// A try commits locally, so there is no prepared transaction that the database would finish only once.
+// Suppose that a try is delayed, its transaction rolls back, and the cancel runs first. The cancel would
+// release a reservation that does not exist, and the try would then make one that nothing releases. Likewise,
+// a confirm that is repeated after a lost response would apply twice.
+//
+// Each branch therefore has a barrier row, which a TCC callback changes in the same local transaction as the
+// application's rows. A confirm or cancel runs only if the row shows a try that is unfinished. A cancel that
+// finds no row inserts a tombstone, on whose key the late try fails. A hook's effect cannot commit with the
+// row, so a hook runs at least once instead. actions.h has the table of all cases.
 #include "participant-sdk/cpp/tcc/actions.h"
 
 #include <optional>
@@ -206,8 +217,8 @@ void Actions::commit(const preparation& id) {
     is_missing = !found;
     if (is_missing) return;
 
-    // If an earlier attempt has committed the row, succeed. find() has updated it, so transact() returns only
-    // once the standbys have it (proof by update, docs/internals/participant-sql.md).
+    // If an earlier attempt has committed the row, succeed. The standbys may still lack that commit, and a
+    // failover would lose it. But find() has updated the row, so transact() returns only once they have it.
     const bool matches = found->id == id;
     if (matches && found->state == state::committed) return;
     if (!matches || found->state != state::prepared) {

@@ -95,8 +95,8 @@ std::string Actions::execute_in_database(const ActionDefinition& action, const S
     if (!request.may_refuse) throw;
 
     // Record the refusal in a new transaction, or another attempt could still take effect. If an earlier
-    // attempt has left a row, its result applies instead. Return or throw that result only after the commit,
-    // because a failover could otherwise lose the row (proof by update, docs/internals/participant-sql.md).
+    // attempt has left a row, its result applies instead. Return or throw that result only after the commit:
+    // the standbys may still lack the row, and the commit waits for them, because find() has updated it.
     std::optional<record::row> earlier;
     store_->transact(request.id, [&](void*, record::rows& table) {
       const bool is_added =

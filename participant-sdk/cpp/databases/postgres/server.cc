@@ -125,8 +125,9 @@ bool Server::send_decision(const preparation& id, bool is_commit) {
   try {
     connections_.with_control([&](Session& conn) {
       conn.run_replicated(fmt::format("{} '{}'", phase_two_statement(is_commit), id.name()));
-      // Do not trust a commit through a pooler, so that only a probe confirms it (proof by update). The
-      // pooler's backend may have synchronous_commit off, or hide the warning about a cancelled wait.
+      // Do not trust a commit through a pooler: its backend may have synchronous_commit off, or it may hide
+      // the warning about a cancelled wait, so the standbys may lack the commit. The caller then updates the
+      // branch's marker, which waits for them.
       is_acknowledged = !is_commit || !conn.is_behind_pooler();
     });
   } catch (const sql::failure& cause) {

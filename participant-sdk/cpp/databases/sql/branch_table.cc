@@ -76,8 +76,9 @@ std::optional<record::row> RecordRows::find(const preparation& id) {
   if (found.rows.empty()) return std::nullopt;
   const auto& cells = found.rows[0];
 
-  // Update a finished row, because the primary can show a commit that its standbys lack. The commit of this
-  // transaction then waits until they have the row (proof by update, docs/internals/participant-sql.md).
+  // Update a finished row, because the primary can show a commit that its standbys lack, and a failover would
+  // lose a result that the caller has already reported. A read waits for no standby. After a write, the
+  // commit of this transaction waits until the standbys have it, and with it every earlier commit.
   if (cells[2] == "committed" || cells[2] == "cancelled") {
     run_(fmt::format("update {} set created_at = created_at + 1 where {}", table_, key_condition(id)));
     has_written_ = true;
@@ -181,7 +182,8 @@ bool Store::has_committed_branch(const std::string& xid) {
   if (!is_one_phase || !has_standbys()) return true;
 
   // The row is the only record of a one-phase commit, and the primary can show it while its standbys lack it.
-  // This transaction commits only once they have it (proof by update, docs/internals/participant-sql.md).
+  // find() updates the row, so this transaction commits only once they have it, and no failover can undo the
+  // reported commit.
   const preparation id{xid, text(cells[0]), static_cast<std::uint64_t>(number(cells[1]))};
   bool is_committed = false;
   transact(id, [&](void*, record::rows& table) {

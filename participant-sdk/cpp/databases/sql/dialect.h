@@ -29,7 +29,9 @@ struct Dialect {
   // Suffix of an INSERT into vow_fence that locks an existing row and keeps the higher token.
   std::string_view fence_upsert =
       "on conflict (name) do update set token = excluded.token where vow_fence.token <= excluded.token";
-  // Suffix of an INSERT into vow_inbox. On a server, it updates an existing row (proof by update).
+  // Suffix of an INSERT into vow_inbox. On a server, it updates an existing row, so that the commit of a
+  // duplicate waits for the standbys. The consumer could otherwise acknowledge a message whose effect a
+  // failover then loses.
   std::string_view inbox_upsert = "on conflict do nothing";
 
   // Raises the expiry bound in the table {0} for the scope {1} to {2}.

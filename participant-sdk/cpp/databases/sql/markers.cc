@@ -1,4 +1,14 @@
-// The parts of sql::Store that use vow_xa and vow_expiry. docs/internals/participant-sql.md specifies the statements.
+// Determines the outcome of a branch that is no longer prepared, with the tables vow_xa and vow_expiry.
+//
+// The database responds "no such branch" to a commit in two cases. An earlier attempt has committed the
+// branch, and only its response was lost. Or the work is gone: an administrator has rolled it back, or a
+// failover has promoted a standby that never received it. Reporting success in both cases would hide a
+// transaction that has committed in its other databases and not in this one.
+//
+// Every branch therefore inserts a marker row before it is prepared, which commits if and only if the work
+// does. The commit of a missing branch is confirmed only with its marker, and the rollback only without it.
+// Markers are deleted eventually, so vow_expiry first records the bound below which a missing marker proves
+// nothing. docs/internals/participant-sql.md specifies the statements.
 #include <algorithm>
 #include <stdexcept>
 
@@ -83,9 +93,10 @@ void Store::confirm_missing(const preparation& id, bool is_commit, const RunFunc
   std::string key = marker_key(resource_, id);
   if (probe_scope_) key.replace(0, key.find(','), probe_scope_(xid_of(id).cluster_id));
 
-  // Update the marker instead of reading it, because a failover could lose a marker that only the primary has
-  // (proof by update, docs/internals/participant-sql.md). The probe waits for a marker that is still prepared. If there
-  // is none, it inserts a row that keeps the branch from ever committing.
+  // Update the marker instead of reading it. The primary can show a commit that its standbys lack, and a
+  // failover would then lose a branch that was already confirmed. An update returns only once the standbys
+  // have it, and with it every earlier commit. The probe also waits for a marker that is still prepared. If
+  // there is none, it inserts a row that keeps the branch from ever committing.
   const query_result probed =
       run_replicated(fmt::format(fmt::runtime(dialect_.probe), table(marker_schema), key));
   const std::uint64_t nonce =

@@ -1,8 +1,13 @@
-// Tracks the prepares and local commits of a resource, which are the only sign of a server that reads but
-// cannot commit.
+// Limits and reports the writes to a server that reads but cannot commit.
 //
-// A write that has timed out leaves a session on the server that waits for the standby. The gate then admits
-// one write at a time until one succeeds, so that such sessions do not pile up.
+// A primary that has lost its synchronous standby answers queries, but each prepare or commit waits
+// indefinitely. The client times out and disconnects, while its session on the server keeps waiting. Every
+// retry would leave another such session, until the server has no connection left for readers or operators.
+// Recovery scans would not notice the outage, because they can succeed without writing.
+//
+// All prepares and local commits of a resource therefore pass this gate. After a timeout, it admits one write
+// at a time until one succeeds. Writes that hang or keep failing appear in error(), which scans report to the
+// leader.
 #pragma once
 
 #include <atomic>

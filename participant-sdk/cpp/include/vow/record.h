@@ -87,8 +87,9 @@ class VOW_EXPORT rows {
   /// transaction's deadline has passed by the database's clock (see row::ignore_deadline). Waits up to the
   /// lock timeout for a concurrent insert of the same branch.
   [[nodiscard]] virtual bool add(const row& entry) = 0;
-  /// Locks and returns the row of a branch, or returns nullopt if there is none. A finished row is known to
-  /// be replicated only once this transaction has committed (proof by update, docs/internals/participant-sql.md).
+  /// Locks and returns the row of a branch, or returns nullopt if there is none. A primary can show a row
+  /// that its standbys lack, so on a server this also updates a finished row, which makes the commit wait for
+  /// them. Report a result that depends on such a row only after this transaction has committed.
   [[nodiscard]] virtual std::optional<row> find(const preparation& id) = 0;
   /// Sets the state and payload of a row that this transaction has found or added.
   virtual void update(const preparation& id, state new_state, std::string_view payload) = 0;

@@ -1,3 +1,14 @@
+// Emulates PREPARE TRANSACTION, which SQLite lacks.
+//
+// A vote promises that the branch can still commit or roll back after a crash. An open SQLite transaction
+// cannot keep that promise: the process votes and dies, SQLite discards the work, and the other databases
+// commit. Committing the work before the vote is no better, because readers would see changes that may be
+// rolled back.
+//
+// The work therefore runs under a savepoint. The prepare captures the resulting rows, rolls back to the
+// savepoint, and commits only those row images, into vow_branch. Any process can later apply or discard them
+// (phase_two.h). The images are valid only while the rows that the work has read and written are unchanged,
+// so triggers reject all other writes until the branch has finished (guard_triggers.h).
 #include "participant-sdk/cpp/databases/sqlite/xa/xa_branch.h"
 
 #include <utility>
