@@ -186,6 +186,12 @@ auto async_run(client& owner, std::string name, Body body, Token&& token) {
 
 /// Executes client::serve() on a thread of client_options::serve_pool. The completion signature is
 /// `void(std::exception_ptr, reply)`.
+///
+/// @code
+/// const auto pay = [&](vow::tx& tx) { charge(payments.enlist(tx), price_cents); };
+/// const vow::reply reply =
+///     co_await vow::asio::async_serve(client, "pay", request_headers, pay, asio::use_awaitable);
+/// @endcode
 template <blocking<tx&> Body, class Token>
 auto async_serve(client& owner, std::string name, headers request, run_options options, Body body,
                  Token&& token) {

@@ -39,6 +39,16 @@ using headers = std::map<std::string, std::string>;
 
 /// A request to another service within a transaction. A retry of the request is the same call and carries the
 /// same headers. The transaction cannot commit until all its calls are complete.
+///
+/// @code
+/// vow::call pay = tx.call("payments");
+/// try {
+///   pay.complete(post("http://payments/pay", pay.headers()));  // post() returns the response's headers
+/// } catch (...) {
+///   pay.fail(std::current_exception());
+///   throw;
+/// }
+/// @endcode
 class VOW_EXPORT call {
  public:
   /// @private
@@ -53,6 +63,16 @@ class VOW_EXPORT call {
   void complete(const vow::headers& response_headers);
   /// Completes the call with the headers of an error response that the application expects, such as a 404.
   /// Returns false, and leaves the call incomplete, unless the service confirms that the request had no effect.
+  ///
+  /// @code
+  /// vow::call redeem = tx.call("coupons");
+  /// const Response response = http_post("http://coupons/redeem", redeem.headers());
+  /// if (response.status == 200) {
+  ///   redeem.complete(response.headers);
+  /// } else if (response.status != 404 || !redeem.complete_expected(response.headers)) {
+  ///   throw std::runtime_error("the coupon service has failed");
+  /// }
+  /// @endcode
   [[nodiscard]] bool complete_expected(const vow::headers& response_headers);
   /// Records why the call has failed. If the application catches that error and continues, the commit throws it
   /// again, instead of the retryable VOW-5007. Has no effect on a completed call.

@@ -7,8 +7,7 @@
 ///                                [] { return std::make_unique<pqxx::connection>(dsn); }};
 /// auto id = client.run("place-order", [&](vow::tx& tx) {
 ///   pqxx::transaction_base& db = orders.enlist(tx);
-///   ...
-///   return id;
+///   return insert_order(db, price_cents);
 /// });
 /// @endcode
 #pragma once
@@ -193,6 +192,10 @@ class [[nodiscard]] result {
 class VOW_EXPORT client {
  public:
   /// Starts the client's background threads.
+  ///
+  /// @code
+  /// vow::client client({.endpoints = {"vow-0:7400", "vow-1:7400", "vow-2:7400"}});
+  /// @endcode
   explicit client(const client_options& options = {});
   /// Waits for the background threads to finish their current work. Prepared branches remain prepared until
   /// the next client that serves their resource recovers them.
@@ -211,6 +214,13 @@ class VOW_EXPORT client {
   ///
   /// Inside another body, or a callback with a local transaction, throws misuse and prevents that work from
   /// committing. So do begin(), run_async(), start_saga() and snapshot(). See without_transaction.
+  ///
+  /// @code
+  /// const int id = client.run("place-order", {.timeout = 5s}, [&](vow::tx& tx) {
+  ///   charge(payments.enlist(tx), price_cents);
+  ///   return insert_order(orders.enlist(tx), price_cents);
+  /// });
+  /// @endcode
   template <transaction_body<tx&> Body>
   auto run(std::string_view name, const run_options& options, Body&& body) -> body_value<Body> {
     if constexpr (std::is_void_v<body_value<Body>>) {
@@ -228,6 +238,13 @@ class VOW_EXPORT client {
   }
   /// Same as run(), but returns a vow::error instead of throwing it. Other exceptions from `body` propagate.
   /// `body` cannot return a status or a decision, because `ok()` must mean that the transaction has committed.
+  ///
+  /// @code
+  /// const vow::result<int> placed = client.try_run("place-order", {}, [&](vow::tx& tx) {
+  ///   return insert_order(orders.enlist(tx), price_cents);
+  /// });
+  /// if (!placed) std::cerr << placed.error().what();
+  /// @endcode
   template <transaction_body<tx&> Body>
     requires fails_by_throwing<Body, tx&>  // Use run() for a body whose result can request a rollback.
   auto try_run(std::string_view name, const run_options& options, Body&& body) -> result<body_value<Body>> {
@@ -247,6 +264,16 @@ class VOW_EXPORT client {
   /// rollback(). If its last copy is destroyed first, the transaction is rolled back in the background.
   ///
   /// Never call this on an event loop: it blocks, as does all work in the transaction. Use run_async().
+  ///
+  /// @code
+  /// vow::tx tx = client.begin("place-order");
+  /// insert_order(orders.enlist(tx), price_cents);
+  /// if (reserve(tx)) {
+  ///   client.commit(tx);
+  /// } else {
+  ///   client.rollback(tx);
+  /// }
+  /// @endcode
   [[nodiscard]] tx begin(std::string_view name, const run_options& options = run_options{});
   /// Commits a transaction from begin(). Throws the same errors as run(). The transaction cannot be used
   /// afterwards, regardless of the outcome. Throws misuse for the transaction of a body or a handler.
@@ -259,6 +286,12 @@ class VOW_EXPORT client {
   /// success or the exception on failure. If the pool's queue is full, calls `callback` with unavailable
   /// before returning. `callback` must not throw, and the resources that `body` uses must exist until it has
   /// been called. See docs/develop/cpp/event-loops.md, and asio.h for coroutines.
+  ///
+  /// @code
+  /// client.run_async(
+  ///     "place-order", [=](vow::tx& tx) { insert_order(orders.enlist(tx), price_cents); },
+  ///     [](std::exception_ptr failure) { post_to_loop([failure] { respond(failure); }); });
+  /// @endcode
   void run_async(std::string name, blocking_function<tx&> body,
                  const blocking_function<std::exception_ptr>& callback, run_options options = run_options{});
   /// Rejects a `mutable` body, as run() does.
@@ -272,32 +305,64 @@ class VOW_EXPORT client {
   /// vow::refused aborts it before the pivot. After any other exception, `vow status` reports the saga, and
   /// the coordinator retries the run. The saga stays defined until the returned object is destroyed, so
   /// declare that after the resources and other objects that the function uses.
+  ///
+  /// @code
+  /// const auto trip = client.define_saga("trip", [](vow::saga& s, const std::string& input) {
+  ///   const std::string hotel = s.step("hotel", {.call = "hotels/book", .input = input});
+  ///   return s.step("pay", {.call = "payments/charge", .input = hotel, .pivot = true});
+  /// });
+  /// @endcode
   [[nodiscard]] saga_registration define_saga(const std::string& name, saga_function function);
   /// Starts a saga with a JSON input. `saga` is a JSON definition, or the name of a saga as code, which any
   /// process may define. Retries for up to five minutes. It then throws outcome_unknown, whose message has
   /// the key, or unavailable if no attempt can have taken effect. In the latter case, an outage ends the retries
   /// after client_options::coordinator_timeout. Throws misuse if the saga is invalid or forbidden, or if its key
   /// was used with other content.
+  ///
+  /// @code
+  /// const vow::saga_status started = client.start_saga("trip", R"({"city": "Oslo"})", {.key = order_id});
+  /// @endcode
   saga_status start_saga(const std::string& saga, const std::string& input = {},
                          const saga_options& options = saga_options{});
   /// Waits for a saga to finish and returns its outcome. After `timeout`, returns its current state.
+  ///
+  /// @code
+  /// const vow::saga_status trip = client.wait_for_saga(saga_id, 30s);
+  /// if (trip.state == vow::saga_state::compensated) std::cerr << trip.reason;
+  /// @endcode
   [[nodiscard]] saga_status wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
                                           const std::stop_token& stop = {});
   /// Sends a signal with a JSON body to a saga, which keeps it until a step waits for it. Retries like
   /// start_saga(). Throws misuse if the saga is unknown, and outcome_unknown if a retry after a lost response
   /// finds it finished.
+  ///
+  /// @code
+  /// client.signal_saga(saga_id, "approval", R"({"approver": "ann"})");
+  /// @endcode
   signal_result signal_saga(const std::string& id, const std::string& signal, const std::string& body = {},
                             const std::stop_token& stop = {});
   /// Same as signal_saga(), for the saga with an idempotency key.
+  ///
+  /// @code
+  /// client.signal_saga(vow::saga_key{.name = "trip", .key = order_id}, "approval");
+  /// @endcode
   signal_result signal_saga(const saga_key& saga, const std::string& signal, const std::string& body = {},
                             const std::stop_token& stop = {});
 
   /// Acquires a named lock (see lock.h). Waiters are served in FIFO order. `name` has 1 to 200 bytes and no
   /// control characters. Locks are not reentrant: a second request waits for the first, even in the same
   /// process. Throws lock_timeout, deadlock or unavailable.
+  ///
+  /// @code
+  /// const vow::lock account = client.lock("account/42", {.wait = 2s});  // held until the end of the scope
+  /// @endcode
   [[nodiscard]] vow::lock lock(std::string_view name, const lock_options& options = lock_options{});
   /// Same as lock(), but returns nullopt instead of waiting for other holders. It still waits for the
   /// coordinator's response.
+  ///
+  /// @code
+  /// if (const auto job = client.try_lock("nightly-report")) write_report(job->lost());
+  /// @endcode
   [[nodiscard]] std::optional<vow::lock> try_lock(std::string_view name,
                                                   const lock_options& options = lock_options{});
 
@@ -309,6 +374,14 @@ class VOW_EXPORT client {
   /// (VOW-5089) if a database's transaction has ended before `body` returns; discard all that `body` has read in
   /// that case. An exception from `body` propagates. Throws misuse (VOW-5088) in a transaction, whose own writes
   /// the snapshot would not show.
+  ///
+  /// @code
+  /// const vow::postgres::reader billing{"orders-db", connect_orders};
+  /// const vow::mysql::reader ledger{"payments-db", connect_payments};
+  /// const auto unpaid_cents = client.snapshot({billing, ledger}, {.timeout = 5s}, [&](vow::snapshot& view) {
+  ///   return total_billed(billing.read(view)) - total_paid(ledger.read(view));
+  /// });
+  /// @endcode
   template <blocking<vow::snapshot&> Body>
   auto snapshot(const reader_list& readers, const snapshot_options& options, Body&& body)
       -> std::invoke_result_t<Body&, vow::snapshot&> {
@@ -343,6 +416,14 @@ class VOW_EXPORT client {
   ///
   /// Only `stop`, `share`, `allow_unused` and `timeout` of `options` apply. `timeout` can shorten the wait for a
   /// coordinator; the work itself is bound by the transaction's deadline.
+  ///
+  /// @code
+  /// const vow::reply reply = client.serve("pay", request_headers, [&](vow::tx& tx) {
+  ///   charge(payments.enlist(tx), price_cents);
+  ///   return R"({"paid": true})";
+  /// });
+  /// send_response(reply.headers, reply.body);
+  /// @endcode
   template <blocking<tx&> Body>
   [[nodiscard]] reply serve(std::string_view name, const headers& request, Body&& body,
                             const run_options& options = run_options{}) {
@@ -350,6 +431,15 @@ class VOW_EXPORT client {
   }
   /// Executes serve() on a thread of client_options::serve_pool, then calls `callback` there once, with null
   /// and the reply on success, or with the exception on failure. The rules of run_async() apply.
+  ///
+  /// @code
+  /// client.serve_async(
+  ///     "pay", request_headers, [=](vow::tx& tx) { charge(payments.enlist(tx), price_cents); },
+  ///     [](std::exception_ptr failure, vow::reply reply) {
+  ///       if (failure) return respond(failure);
+  ///       send_response(reply.headers, reply.body);
+  ///     });
+  /// @endcode
   template <blocking<tx&> Body>
   void serve_async(std::string name, headers request, Body body,
                    const blocking_function<std::exception_ptr, reply>& callback,
@@ -359,6 +449,14 @@ class VOW_EXPORT client {
   }
 
   /// Waits for the final outcome of a transaction. Returns `unknown` after `timeout`.
+  ///
+  /// @code
+  /// try {
+  ///   client.run("place-order", work);
+  /// } catch (const vow::outcome_unknown& failure) {
+  ///   if (client.wait_for_outcome(failure.xid(), 5min) != vow::outcome::committed) throw;
+  /// }
+  /// @endcode
   [[nodiscard]] vow::outcome wait_for_outcome(const std::string& xid, std::chrono::milliseconds timeout,
                                               const std::stop_token& stop = {});
 

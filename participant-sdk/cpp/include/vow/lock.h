@@ -5,7 +5,7 @@
 /// vow::lock account = client.lock("account/42", {.wait = 2s});
 /// client.run("close", [&](vow::tx& tx) {
 ///   bank.fence(tx, account);  // call first: rejects a stale lock holder
-///   ...
+///   bank.enlist(tx).exec("update account set is_closed = true where id = 42");
 /// });
 /// @endcode
 ///
@@ -62,18 +62,40 @@ class VOW_EXPORT lock {
   [[nodiscard]] const std::string& name() const;
   /// Returns the fencing token, which is greater than that of every previous holder. Shared holders have the
   /// same token.
+  ///
+  /// @code
+  /// post("http://bank/close", {{"lock-token", std::to_string(held.token())}});
+  /// @endcode
   [[nodiscard]] std::uint64_t token() const;
   /// Returns a token that is signaled when the lock is released or may be lost. By this process's clock, that
   /// happens before another process can acquire the lock. Stop callbacks run on a client thread and must not
   /// block.
+  ///
+  /// @code
+  /// const std::stop_callback on_loss(held.lost(), [] { cancel_report(); });
+  /// @endcode
   [[nodiscard]] std::stop_token lost() const;
   /// Returns whether the lock is neither lost nor released. It reads the clock, so it is accurate even right
   /// after a process pause.
+  ///
+  /// @code
+  /// while (held.is_held()) process_next_job();
+  /// @endcode
   [[nodiscard]] bool is_held() const;
   /// Returns how long the lock remains held without another lease renewal, or 0 if it is not held.
+  ///
+  /// @code
+  /// if (held.time_left() > 2s) process_next_job();
+  /// @endcode
   [[nodiscard]] std::chrono::milliseconds time_left() const;
   /// Releases the lock. Blocks for up to about client_options::call_timeout, then keeps retrying in the
   /// background.
+  ///
+  /// @code
+  /// vow::lock job = client.lock("nightly-report");
+  /// write_report(job.lost());
+  /// job.release();
+  /// @endcode
   void release() noexcept;
 
   /// @private

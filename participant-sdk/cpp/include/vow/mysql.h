@@ -182,6 +182,10 @@ struct parameters {
 using connect_function = std::function<handle()>;
 
 /// Returns a connect function that uses the given settings.
+///
+/// @code
+/// const auto connect = vow::mysql::connect_to({.host = "db", .user = "shop", .password = secret});
+/// @endcode
 [[nodiscard]] inline std::function<MYSQL*()> connect_to(parameters params) {
   return [params = std::move(params)] {
     std::unique_ptr<MYSQL, void (*)(MYSQL*)> handle(::mysql_init(nullptr), ::mysql_close);
@@ -229,6 +233,10 @@ struct detail::driver {
 
 /// A MariaDB or MySQL database. Thread-safe, but the connections that enlist() returns are not. Do not close
 /// them.
+///
+/// @code
+/// vow::mysql::resource payments{client, "payments-db", connect_payments};
+/// @endcode
 class resource final : public basic_resource<MYSQL*> {
  public:
   /// Connects to the database. Throws if it is unreachable or misconfigured; run `vow doctor` for details.
@@ -238,6 +246,10 @@ class resource final : public basic_resource<MYSQL*> {
 
 /// A MariaDB or MySQL database that client::snapshot() reads. Thread-safe. The snapshot covers only InnoDB
 /// tables. Do not close the connection that read() returns.
+///
+/// @code
+/// const vow::mysql::reader ledger{"payments-db", connect_payments};
+/// @endcode
 class reader final : public basic_reader<MYSQL*> {
  public:
   /// Constructs a reader. Each snapshot calls `connect`, which must lead to the primary. It may borrow the
@@ -250,6 +262,10 @@ using rows = std::vector<std::vector<std::string>>;  ///< Result rows. NULL is r
 
 /// Runs a statement without parameters in one round trip, and returns all its rows. Throws vow::error. Pass
 /// values with execute(), never by concatenation.
+///
+/// @code
+/// const vow::mysql::rows totals = vow::mysql::run(payments.enlist(tx), "SELECT sum(cents) FROM payment");
+/// @endcode
 inline rows run(MYSQL* conn, const std::string& sql) {
   rows output;
   try {

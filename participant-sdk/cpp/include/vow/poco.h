@@ -3,16 +3,18 @@
 ///
 /// @code
 /// client.run("place-order", [&](vow::tx& tx) {
-///   Poco::Net::HTTPRequest pay(HTTPRequest::HTTP_POST, "/pay", HTTPMessage::HTTP_1_1);
+///   Poco::Net::HTTPRequest pay("POST", "/pay", Poco::Net::HTTPMessage::HTTP_1_1);
 ///   const std::string receipt = vow::poco::send(tx, payments_session, pay, R"({"amount": 10})").body;
 /// });
+/// @endcode
 ///
-/// void handleRequest(HTTPServerRequest& request, HTTPServerResponse& response) override {
-///   vow::poco::serve(client_, "pay", request, response, [&](vow::tx& tx) {
-///     accounts_.enlist(tx).exec("update account set balance = balance - 10");
-///     return R"({"receipt": 1})";
-///   });
-/// }
+/// In the service's `handleRequest(request, response)`:
+///
+/// @code
+/// vow::poco::serve(client, "pay", request, response, [&](vow::tx& tx) {
+///   accounts.enlist(tx).exec("update account set balance = balance - 10");
+///   return R"({"receipt": 1})";
+/// });
 /// @endcode
 ///
 /// If a response is lost, the request is retried, but its work takes effect only once. If the work fails, the

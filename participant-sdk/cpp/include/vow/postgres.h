@@ -267,6 +267,11 @@ struct detail::driver {
 };
 
 /// A PostgreSQL database. Thread-safe, but the object that enlist() returns is not.
+///
+/// @code
+/// vow::postgres::resource orders{client, "orders-db",
+///                                [] { return std::make_unique<pqxx::connection>(dsn); }};
+/// @endcode
 class resource final : public basic_resource<pqxx::dbtransaction&> {
  public:
   /// Connects to the database. Throws if it is unreachable or misconfigured; run `vow doctor` for details.
@@ -275,6 +280,10 @@ class resource final : public basic_resource<pqxx::dbtransaction&> {
 };
 
 /// A PostgreSQL database that client::snapshot() reads. Thread-safe.
+///
+/// @code
+/// const vow::postgres::reader billing{"orders-db", [] { return std::make_unique<pqxx::connection>(dsn); }};
+/// @endcode
 class reader final : public basic_reader<pqxx::dbtransaction&> {
  public:
   /// Constructs a reader. Each snapshot calls `connect`, which must lead to the primary, directly or through a

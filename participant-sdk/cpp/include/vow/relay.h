@@ -91,6 +91,10 @@ class VOW_EXPORT sink {
 };
 
 /// Returns a sink that calls `deliver` for one message at a time. An exception rejects that message.
+///
+/// @code
+/// const auto log = vow::make_sink("log", [](const vow::message& message) { std::cout << message.payload; });
+/// @endcode
 [[nodiscard]] VOW_EXPORT std::shared_ptr<sink> make_sink(std::string name,
                                                          std::function<void(const message&)> deliver);
 /// Rejects a function with a result, because the sink would ignore it, and delete the message.
@@ -129,6 +133,10 @@ class VOW_EXPORT relay {
   relay& operator=(const relay&) = delete;
 
   /// Returns the current state.
+  ///
+  /// @code
+  /// if (const vow::relay_status status = relay.status(); !status.error.empty()) std::cerr << status.error;
+  /// @endcode
   [[nodiscard]] relay_status status() const;
 
  private:

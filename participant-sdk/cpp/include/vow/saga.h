@@ -44,6 +44,10 @@ class SagaRun;
 /// Percent-encodes text for a path or a URL, so that it cannot add a segment, a query or a placeholder.
 /// Throws misuse if `text` is empty. The coordinator rejects a step whose path climbs with "..", even if it
 /// is encoded.
+///
+/// @code
+/// s.step("notify", {.call = "POST http://mailer/customers/" + vow::path_segment(customer), .pivot = true});
+/// @endcode
 [[nodiscard]] VOW_EXPORT std::string path_segment(std::string_view text);
 
 /// The start of the text that stands for an unusable output, such as an oversized response. The cause
@@ -54,6 +58,12 @@ inline constexpr std::string_view unusable_output_prefix = "<unusable>\t";
 /// as `{$.step.key}`, `{$.input.customer}` or, in a compensation, `{$.output.id}`, so pass any other text
 /// through path_segment(). The values of the query and the headers are literal, except for a value that is
 /// exactly `{$.step.key}`.
+///
+/// @code
+/// const vow::http_call book{.service = "hotels", .path = "/bookings", .body = input};
+/// const vow::http_call cancel{.service = "hotels", .method = "DELETE", .path = "/bookings/{$.output.id}"};
+/// s.step("hotel", {.call = book, .compensate = cancel});
+/// @endcode
 struct http_call {
   std::string service{};
   std::string method = "POST";
@@ -116,17 +126,37 @@ class VOW_EXPORT saga {
   /// attempts, the saga aborts and the run ends. An unusable output yields a text that starts with
   /// unusable_output_prefix and is not JSON. Using it in an input, a body or the result throws misuse with
   /// the cause.
+  ///
+  /// @code
+  /// const std::string booking = s.step("hotel", {.call = "hotels/book", .input = input});
+  /// @endcode
   std::string step(const std::string& name, const step_options& options);
   /// Stores the JSON value that `compute` returns, and returns the stored value, which is the same in every
   /// run. If `compute` throws, the run ends, and the coordinator retries it with backoff.
+  ///
+  /// @code
+  /// const std::string time = s.record("time", [] { return std::to_string(std::time(nullptr)); });
+  /// @endcode
   std::string record(const std::string& name, const std::function<std::string()>& compute);
   /// Waits for `duration`. A long sleep occupies no thread.
+  ///
+  /// @code
+  /// s.sleep("cooling-off", 24h);
+  /// @endcode
   void sleep(const std::string& name, std::chrono::milliseconds duration);
   /// Same as sleep(), but until a point in time, which must come from the input, an output or record().
+  ///
+  /// @code
+  /// s.sleep_until("check-in", std::chrono::system_clock::from_time_t(std::stoll(input)));
+  /// @endcode
   void sleep_until(const std::string& name, std::chrono::system_clock::time_point time);
   /// Waits for a signal from client::signal_saga(), and returns its JSON body. Only the first signal of a
   /// name counts, so waiting for it again throws misuse, unless the earlier wait has returned its `fallback`. After `timeout`, unless that is 0, returns the JSON value `fallback`, or aborts the saga if
   /// `fallback` is empty.
+  ///
+  /// @code
+  /// if (s.wait_for("approval", 48h, "false") != "true") throw vow::refused("not approved");
+  /// @endcode
   std::string wait_for(const std::string& signal, std::chrono::milliseconds timeout = {},
                        const std::string& fallback = {});
   /// Returns the saga's id, for `vow saga show` and client::signal_saga().

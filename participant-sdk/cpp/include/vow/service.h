@@ -56,6 +56,10 @@ class VOW_EXPORT request_retrier {
 ///
 /// If it is thrown while another exception is being handled, and that one is a deadlock or another transient
 /// failure, the caller receives that failure instead, and retries.
+///
+/// @code
+/// if (!reserve(tx)) throw vow::service::http_error(422, "sold out");
+/// @endcode
 class VOW_EXPORT http_error : public std::runtime_error, public std::nested_exception {
  public:
   /// Constructs the exception with the HTTP status and the message of the response.

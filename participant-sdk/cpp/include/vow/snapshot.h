@@ -159,6 +159,13 @@ class basic_reader : public reader {
   /// Returns the handle of the database's read-only transaction, which is valid until the snapshot's function
   /// returns. Do not commit or roll back that transaction. A handle is not thread-safe, but different
   /// databases may be read in parallel.
+  ///
+  /// @code
+  /// const vow::postgres::reader billing{"orders-db", connect_orders};
+  /// const int count = client.snapshot({billing}, [&](vow::snapshot& view) {
+  ///   return billing.read(view).exec1("select count(*) from orders")[0].as<int>();
+  /// });
+  /// @endcode
   [[nodiscard]] Handle read(const snapshot& view) const {
     if constexpr (std::is_reference_v<Handle>) {
       return *static_cast<std::remove_reference_t<Handle>*>(view.handle(*this));

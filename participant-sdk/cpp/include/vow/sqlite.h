@@ -39,6 +39,14 @@ class resource final : public basic_resource<sqlite3*> {
   /// Uses an existing connection, such as that of a SQLiteCpp database. While the resource exists, the
   /// application may use the connection only after enlist(). The connection must have no preupdate or commit
   /// hook, and any authorizer on it is replaced.
+  ///
+  /// @code
+  /// sqlite3* opened = nullptr;
+  /// const int status = sqlite3_open("/var/lib/shop/stock.db", &opened);
+  /// const std::shared_ptr<sqlite3> conn(opened, sqlite3_close);
+  /// if (status != SQLITE_OK) throw std::runtime_error(sqlite3_errstr(status));
+  /// vow::sqlite::resource stock{client, "stock", conn};
+  /// @endcode
   resource(client& owner, std::string name, const std::shared_ptr<sqlite3>& conn, options opts = {})
       : resource(owner, std::move(name), path_of(conn.get()), with_connection(conn, std::move(opts))) {}
 
@@ -56,6 +64,10 @@ class resource final : public basic_resource<sqlite3*> {
 /// A SQLite database file that client::snapshot() reads. Thread-safe. Each snapshot opens its own read-only
 /// connection, so this or another process may have a resource on the same file. Do not close the connection
 /// that read() returns.
+///
+/// @code
+/// const vow::sqlite::reader inventory{"stock", "/var/lib/shop/stock.db"};
+/// @endcode
 class reader final : public basic_reader<sqlite3*> {
  public:
   /// Constructs a reader of the file at `path`. Only `on_open` and `vfs` of `opts` apply.

@@ -3,11 +3,13 @@
 ///
 /// @code
 /// vow::testing::cluster cluster;
-/// shop shop(cluster.options("shop"));             // your service, which creates a client
-/// cluster.crash_after(vow::testing::step::prepare);
-/// EXPECT_THROW(shop.order(7), vow::testing::crashed);  // like kill -9: branches stay prepared
-/// ... start a new shop on the same databases ...
-/// cluster.settle();                                // recovers the orphaned branches
+/// {
+///   Shop shop(cluster.options("shop"));  // your service, which creates a client
+///   cluster.crash_after(vow::testing::step::prepare);
+///   EXPECT_THROW(shop.order(7), vow::testing::crashed);  // like kill -9: branches stay prepared
+/// }
+/// Shop restarted(cluster.options("shop"));  // on the same databases
+/// cluster.settle();                         // recovers the orphaned branches
 /// @endcode
 ///
 /// The kit runs the production coordinator with an in-memory log. See docs/develop/testing.md.
@@ -95,6 +97,10 @@ class cluster {
 
   /// Returns the options for a client of this cluster. `process` identifies the client in faults and errors.
   /// Their coordinator_timeout is unlimited; set it to test how the service handles an outage.
+  ///
+  /// @code
+  /// vow::client client(cluster.options("shop"));
+  /// @endcode
   [[nodiscard]] client_options options(const std::string& process = "test") const;
 
   /// Advances the clock of the coordinator and all clients, which affects deadlines, sessions, the timers of
@@ -105,28 +111,63 @@ class cluster {
   /// Waits until the saga has finished or waits only for a timer or a signal, and returns the name of that
   /// step, or an empty string. Call it before advance(), because a timer starts only when its step is
   /// reached. Throws settle_timeout after `timeout` of real time.
+  ///
+  /// @code
+  /// const std::string id = client.start_saga("trip", input).id;
+  /// EXPECT_EQ(cluster.wait_until_idle(id), "cooling-off");
+  /// cluster.advance(24h);
+  /// EXPECT_EQ(client.wait_for_saga(id, 10s).state, vow::saga_state::completed);
+  /// @endcode
   std::string wait_until_idle(const std::string& saga_id,
                               std::chrono::milliseconds timeout = std::chrono::seconds(10));
 
   /// Crashes the next client that reaches the step, just before the step. Like a killed process, the client
   /// stops finishing branches, reporting and responding. Requests already sent still arrive, and prepared
   /// branches stay prepared. Destroy its resources as usual before creating new ones for the same databases.
+  ///
+  /// @code
+  /// cluster.crash_before(vow::testing::step::finish, {.process = "shop", .resource = "orders-db"});
+  /// @endcode
   void crash_before(step at, const fault_filter& filter = {});
   /// Same as crash_before(), but after the step.
   void crash_after(step at, const fault_filter& filter = {});
 
   /// Drops the next matching request. The client sees an immediate connection failure and cannot tell whether
   /// the request or the response was lost.
+  ///
+  /// @code
+  /// cluster.drop_request(vow::testing::request::vote, {.process = "payments", .nth = 2});
+  /// @endcode
   void drop_request(request type, const fault_filter& filter = {});
   /// Drops the response to the next matching request; see drop_request().
+  ///
+  /// @code
+  /// cluster.drop_response(vow::testing::request::commit);
+  /// shop.order(7);  // succeeds, because the client repeats the request
+  /// EXPECT_EQ(cluster.pending_faults(), 0U);
+  /// @endcode
   void drop_response(request type, const fault_filter& filter = {});
   /// Delays the delivery of the next matching request by `time`.
+  ///
+  /// @code
+  /// cluster.delay(vow::testing::request::commit, 3s);
+  /// @endcode
   void delay(request type, std::chrono::milliseconds time, const fault_filter& filter = {});
 
   /// Returns the number of injected faults that have not triggered yet.
   [[nodiscard]] std::size_t pending_faults() const;
 
   /// Stops the coordinator as if it were killed. Only its durable state, such as its decisions, survives.
+  ///
+  /// @code
+  /// vow::client_options options = cluster.options("shop");
+  /// options.coordinator_timeout = 100ms;
+  /// Shop shop(options);
+  ///
+  /// cluster.stop();
+  /// EXPECT_THROW(shop.order(7), vow::error);
+  /// cluster.start();
+  /// @endcode
   void stop();
   /// Restarts the coordinator and advances the clock by one second, so that clients reconnect.
   void start();
@@ -135,6 +176,14 @@ class cluster {
 
   /// Advances the clock until all transactions have finished, no client holds a branch, and no database of a
   /// live client has a prepared branch. Call it only when no work is running, because deadlines expire.
+  ///
+  /// @code
+  /// shop.order(7);
+  /// cluster.settle();
+  /// for (const auto& transaction : cluster.transactions()) {
+  ///   EXPECT_EQ(cluster.outcome(transaction.xid), vow::outcome::committed);
+  /// }
+  /// @endcode
   void settle(std::chrono::milliseconds timeout = std::chrono::seconds(10));
   /// Returns the unfinished transactions, then those that finished since the coordinator started, newest
   /// first. The coordinator must be running.

@@ -42,13 +42,25 @@ class VOW_EXPORT tx {
   /// Returns the globally unique, 40-character transaction id. Because the id can be used to query the
   /// outcome later, calling this makes the coordinator decide the transaction even if it uses only one
   /// database.
+  ///
+  /// @code
+  /// orders.enlist(tx).exec_params("update orders set xid = $1 where id = $2", tx.xid(), id);
+  /// @endcode
   [[nodiscard]] const std::string& xid() const;
   /// Returns the commit deadline. No new work can begin after it.
+  ///
+  /// @code
+  /// const auto time_left = tx.deadline() - std::chrono::steady_clock::now();
+  /// @endcode
   [[nodiscard]] std::chrono::steady_clock::time_point deadline() const;
 
   /// Registers a callback that runs when the commit begins, before any branch is prepared. It may use
   /// databases, and may throw to roll back. Capture the tx by reference, because a copy would create a
   /// reference cycle.
+  ///
+  /// @code
+  /// tx.before_prepare([&] { flush_changes(orders.enlist(tx)); });
+  /// @endcode
   void before_prepare(blocking_function<> callback);
   /// Registers a best-effort callback that runs after the commit, for example to invalidate a cache. It does
   /// not run if the process exits first or the outcome is unknown; use an action (action.h) for work that
@@ -56,8 +68,16 @@ class VOW_EXPORT tx {
   ///
   /// In the initiator, the callback runs on the committing thread. In a called service, it runs on a client
   /// thread after the service's branches have finished, and not at all if all have access_mode::read_only.
+  ///
+  /// @code
+  /// tx.after_commit([key = order_id] { evict_from_cache(key); });
+  /// @endcode
   void after_commit(blocking_function<> callback);
   /// Same as after_commit(), but for a rollback. It belongs to one attempt, so a retry may still commit.
+  ///
+  /// @code
+  /// tx.after_rollback([] { std::cerr << "an attempt has rolled back"; });
+  /// @endcode
   void after_rollback(blocking_function<> callback);
 
   /// Starts a saga if and only if this transaction commits, and returns the saga's id for
@@ -65,6 +85,13 @@ class VOW_EXPORT tx {
   /// code. `input` is JSON; if it is empty, the definition's input applies. Of `options`, only the labels,
   /// the timeout and `home` apply.
   /// Only the initiator of a native transaction may call this.
+  ///
+  /// @code
+  /// const std::string shipment = client.run("place-order", [&](vow::tx& tx) {
+  ///   const int id = insert_order(orders.enlist(tx), price_cents);
+  ///   return tx.start_saga("ship", std::to_string(id));
+  /// });
+  /// @endcode
   std::string start_saga(const std::string& saga, const std::string& input = {},
                          const saga_options& options = saga_options{});
 
@@ -74,16 +101,35 @@ class VOW_EXPORT tx {
   ///
   /// With several clusters, the transaction must run on the home. Elsewhere, client::run() rolls it back and
   /// runs it again there, and a transaction from client::begin() or of a saga step throws misuse.
+  ///
+  /// @code
+  /// client.run("close-account", [&](vow::tx& tx) {
+  ///   tx.lock("account/42", {.wait = 2s});
+  ///   bank.enlist(tx).exec("update account set is_closed = true where id = 42");
+  /// });
+  /// @endcode
   std::uint64_t lock(std::string_view name, const lock_options& options = lock_options{});
 
   /// Creates a call to another service. Use the same call for all retries of the request.
   ///
   /// If `host` names the service, the client logs a warning when the call cannot see the writes of an earlier
   /// one. `mode` says whether this request may write.
+  ///
+  /// @code
+  /// vow::call pay = tx.call("payments");
+  /// pay.complete(post("http://payments/pay", pay.headers()));  // post() returns the response's headers
+  /// @endcode
   [[nodiscard]] vow::call call(std::string_view host = {}, access_mode mode = access_mode::read_write);
   /// Creates a call to a service that takes part through a Seata client, and therefore responds without
   /// `vow-branches`. Any successful response completes it. Unless the transaction is registered (see
   /// run_options::registered), throws misuse and prevents the commit. `target` names the service in that error.
+  ///
+  /// @code
+  /// client.run("place-order", {.registered = true}, [&](vow::tx& tx) {
+  ///   vow::call deduct = tx.seata_call("storage");
+  ///   deduct.complete(post("http://storage/deduct", deduct.headers()));
+  /// });
+  /// @endcode
   [[nodiscard]] vow::call seata_call(std::string_view target = "the service");
 
   /// @private
@@ -122,6 +168,12 @@ using body_value = typename detail::decided<detail::result_of<Body, tx&>>::type;
 
 /// Runs a body that has a result, and stores its value. If the result requests a rollback, leaves the transaction's
 /// function with an exception, which the client handles. Use it to pass such a body to client::run_async().
+///
+/// @code
+/// const auto body = [](vow::tx& tx) { return reserve(tx) ? vow::commit_with(1) : vow::rollback_with(0); };
+/// const auto reserved = std::make_shared<std::optional<int>>();
+/// client.run_async("reserve", [=](vow::tx& tx) { vow::run_body(body, tx, *reserved); }, respond);
+/// @endcode
 template <class Body>
 void run_body(Body& body, tx& txn, std::optional<body_value<Body>>& value) {
   auto result = detail::decide(body(txn));

@@ -178,6 +178,10 @@ class statement {
 /// `mysql_stmt_execute()` before the statement is closed. Closing it clears the connection's error, after which
 /// client::run() cannot tell that a deadlock or a lock timeout should be retried. If the statement has `NOWAIT`,
 /// pass its SQL as `operation`.
+///
+/// @code
+/// if (mysql_stmt_execute(statement) != 0) vow::mysql::throw_error(statement);
+/// @endcode
 [[noreturn]] inline void throw_error(MYSQL_STMT* statement,
                                      const std::string& operation = "a prepared statement") {
   detail::fail(statement, operation, operation);

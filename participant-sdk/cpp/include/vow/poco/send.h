@@ -156,6 +156,12 @@ inline bool complete(vow::call& outgoing, const HTTPResponse& head, const std::v
 /// Throws bad_status for any other status, and rolled_back if there is no response. The transaction then cannot
 /// commit, even if the application catches the error; client::run() retries if the error is retryable. Redirects are not
 /// followed. Truncation of a response without Content-Length is not detected, but does not affect atomicity.
+///
+/// @code
+/// const Poco::Net::HTTPRequest refund("POST", "/refund", Poco::Net::HTTPMessage::HTTP_1_1);
+/// const auto response = vow::poco::send(tx, payments_session, refund, R"({"id": 7})", {.expect = {404}});
+/// const bool was_refunded = response.head.getStatus() != 404;
+/// @endcode
 inline http_response send(tx& txn, HTTPClientSession& session, HTTPRequest request,
                           const std::string& body = {}, const send_options& options = {}) {
   const std::string host = session.getHost() + ":" + std::to_string(session.getPort());

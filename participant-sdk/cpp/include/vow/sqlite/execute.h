@@ -99,6 +99,10 @@ inline std::vector<std::optional<std::string>> read_row(sqlite3_stmt* source) {
 
 /// Runs statements without parameters, like sqlite3_exec(). Throws vow::error, with the reason for any
 /// rejection. Pass values with execute(), never by concatenation.
+///
+/// @code
+/// vow::sqlite::run(stock.enlist(tx), "DELETE FROM cart_item; DELETE FROM cart");
+/// @endcode
 inline void run(sqlite3* conn, const std::string& sql) {
   detail::check(conn, sqlite3_exec(conn, sql.c_str(), nullptr, nullptr, nullptr));
 }
@@ -130,6 +134,11 @@ inline sql::query_result execute(sqlite3* conn, std::string_view sql,
 
 /// Runs one statement whose `?` placeholders are bound to `arguments`, and returns its rows as strings. Throws
 /// vow::error, with the reason for any rejection.
+///
+/// @code
+/// const auto found = vow::sqlite::execute(stock.enlist(tx), "SELECT quantity FROM item WHERE id = ?", id);
+/// const int quantity = std::stoi(found.rows.at(0).at(0).value());
+/// @endcode
 template <class... Arguments>
   requires(std::constructible_from<sql::parameter, const Arguments&> && ...)
 sql::query_result execute(sqlite3* conn, std::string_view sql, const Arguments&... arguments) {
