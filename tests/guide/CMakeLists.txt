@@ -5,6 +5,10 @@ endif()
 
 add_test(NAME links COMMAND tests/guide/links_test WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 
+add_test(NAME header_examples
+  COMMAND tests/guide/header_examples_test ${CMAKE_CXX_COMPILER}
+  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+
 add_test(NAME guide
   COMMAND tests/guide/guide_test ${PROJECT_BINARY_DIR} ${CMAKE_CXX_COMPILER}
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
