@@ -117,6 +117,17 @@ class BackendTest(TransactionTestCase):
         self.assertIsNot(connection.connection, borrowed)
         self.assertEqual(balances(), [110, 110])
 
+    def test_connection_that_is_opened_in_a_transaction_commits_its_later_writes(self):
+        with rolled_back():
+            add(1, 10)
+            connection.close()
+            connection.connect()
+            add(1, 10)
+        add(2, 1)
+
+        connection.close()  # drops a write that has not been committed
+        self.assertEqual(balances(), [100, 101])
+
     @override_settings(MIDDLEWARE=["vow.django.middleware.VowMiddleware"], VOW={"TRUSTED": lambda _: True})
     def test_middleware_encloses_atomic_requests(self):
         for post in (self.client.post, async_to_sync(self.async_client.post)):

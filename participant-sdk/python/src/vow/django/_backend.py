@@ -69,7 +69,11 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
 
     def connect(self) -> None:
         self._notes = {}
-        super().connect()
+
+        # Django configures a new connection through the wrapper. In a transaction, that would reach the session, and
+        # leave the connection without autocommit, so that its later writes would never be committed.
+        with without_transaction():
+            super().connect()
 
     def ensure_connection(self) -> None:
         if in_transaction():
