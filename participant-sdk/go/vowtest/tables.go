@@ -88,10 +88,8 @@ func (s snapshot) differences(other snapshot) (tables []string) {
 	return tables
 }
 
-// ownTables has Vow's tables, which a rollback can change: it is recorded, and a cancel may publish a message.
-var ownTables = []string{"vow_branch", "vow_expiry", "vow_fence", "vow_inbox", "vow_outbox", "vow_xa"}
-
-// readTables reads the application's tables.
+// readTables reads the application's tables. A rollback can change those of Vow: it is recorded, and a cancel
+// may publish a message.
 func readTables(databases []*sql.DB) (snapshot, error) {
 	result := snapshot{}
 	for i, db := range databases {

@@ -15,7 +15,7 @@ from http.client import HTTPConnection
 import pytest
 from conftest import fork
 from processes import ROOT, free_port, wait_until
-from servers import SERVICE
+from servers import SERVICE, VOW
 
 import vow
 from vow.asgi import VowMiddleware
@@ -254,12 +254,10 @@ def test_lifespan_can_repeat_and_lets_a_running_step_finish(idle_client, support
         assert events == ["lifespan.startup.complete", "step began", "step ended", "lifespan.shutdown.complete"]
 
 
-def test_alembic_leaves_only_the_tables_of_vow_alone(shop, tmp_path, client, postgres):
-    database = vow.postgres.Postgres(client, "migrated", shop["DATABASE"])
-    action = database.tcc("unused", lambda *_: None)
-    with client.transaction():
-        database.fence(("job", 1))
-        action(None)
+def test_alembic_leaves_only_the_tables_of_vow_alone(shop, tmp_path, postgres):
+    schema = subprocess.check_output([VOW, "doctor", "--print-sql", "postgresql"], text=True)
+    postgres.query(shop["RESOURCE"], schema)
+    own_tables = postgres.query(shop["RESOURCE"], "select tablename from pg_tables where tablename ~ '^vow_'")
     postgres.query(shop["RESOURCE"], "create table vow_renewal ()")
 
     (tmp_path / "alembic.ini").write_text("[alembic]\nscript_location = .\n")
@@ -273,6 +271,6 @@ connection = sqlalchemy.create_engine(os.environ["DATABASE"].replace("postgresql
 context.run_migrations()
 """)
     result = run_python(tmp_path, shop, "-m", "alembic", "check")
-    assert re.findall(r"'remove_\w+', \w+\('(\w+)'", result.stdout + result.stderr)[:1] == ["vow_renewal"], result
-    assert not re.search("vow_(branch|expiry|fence|xa)", result.stdout + result.stderr)
-    assert len(postgres.query(shop["RESOURCE"], "select tablename from pg_tables where tablename ~ '^vow_'")) == 5
+    output = result.stdout + result.stderr
+    assert "vow_xa" in own_tables
+    assert [table for table in (*own_tables, "vow_renewal") if table in output] == ["vow_renewal"], output

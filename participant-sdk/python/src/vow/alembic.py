@@ -1,10 +1,10 @@
 """A filter that keeps Alembic from dropping Vow's tables, which the application's models do not declare."""
 
-__all__ = ["include_name"]
+from ._own_tables import OWN_TABLES
 
-_TABLES = frozenset({"vow_branch", "vow_expiry", "vow_fence", "vow_inbox", "vow_outbox", "vow_xa"})
+__all__ = ["include_name"]
 
 
 def include_name(name: str | None, type_: str, parent_names: object) -> bool:
     """Returns false for Vow's tables. Pass it as `context.configure(include_name=...)` in Alembic's env.py."""
-    return type_ != "table" or name not in _TABLES
+    return type_ != "table" or name not in OWN_TABLES

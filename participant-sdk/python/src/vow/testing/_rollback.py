@@ -10,9 +10,9 @@ from typing import Any
 from .._client import Client
 from .._errors import RolledBack
 from .._names import Preparation, Xid
+from .._own_tables import OWN_TABLES
 from .._resource.resource import Resource
 from .._transaction.initiator import Initiator
-from ..alembic import include_name
 
 Snapshot = dict[str, Counter[str]]  # the rows of each table
 _FINISH_TIMEOUT = 30
@@ -55,7 +55,7 @@ class RollbackCheck:
         for database in list(self._client.registry.databases.values()):
             database.open()
             for table, quoted in database.tables.query("listing the tables", database.tables.sql.LIST_TABLES):
-                if table not in self._ignore and include_name(table, "table", {}):
+                if table not in self._ignore and table not in OWN_TABLES:
                     rows = database.tables.query(f"reading {quoted}", f"select * from {quoted}")
                     tables[f"{quoted} in {database.name}"] = Counter(repr(tuple(row)) for row in rows)
         return tables
