@@ -17,7 +17,6 @@ from conftest import fork
 from processes import ROOT, free_port, wait_until
 from servers import SERVICE, VOW
 
-import vow
 from vow.asgi import VowMiddleware
 
 GUIDE = (ROOT / "docs/develop/python/processes.md").read_text()
