@@ -11,20 +11,40 @@ from sqlalchemy import text
 from test_sqlalchemy import drivers, loop, shop  # noqa: F401
 
 import vow
+from vow.sqlite import SQLite
 
 
-@databases("postgres", "mysql")
+@databases("postgres", "mysql", "sqlite")
 @pytest.mark.parametrize(
-    "script", [f"-- seed\nBEGIN; {CREDIT}; COMMIT;", "select 1; commit and chain", "COMMIT", f"{CREDIT}; END;"]
+    "script", [f"-- seed\nBEGIN; {CREDIT}; COMMIT;", "select 1; commit and chain", "COMMIT", f"{CREDIT}; /**/ COMMIT;"]
 )
 def test_script_with_a_commit_is_not_sent(client, database, script):
-    for block in (client.transaction, database.local):
+    for block in (database.local,) if isinstance(database, SQLite) else (client.transaction, database.local):
         with pytest.raises(vow.Misuse, match=r"VOW-5004.*cannot run"), block():
             cursor = database.connection().cursor()
             cursor.execute(CREDIT)
             with contextlib.suppress(vow.Misuse):
                 cursor.execute(script)
     assert balance(database) == 100
+
+
+@drivers("postgresql+psycopg")
+@pytest.mark.parametrize(
+    "query",
+    [
+        "select id from account /*action='update',route='/merge/into'*/",
+        r"select 'C:\' like 'a' escape '\', '; commit'",
+        "/* a /* nested */ commit */ select $$pg_advisory_lock(1)$$",
+        pytest.param("/* a */ " * 1000 + "select 1", id="leading comments"),
+        pytest.param("select length('" + "; commit; " * 1_000_000 + "')", id="literal of 10 MB"),
+    ],
+)
+def test_query_is_a_read_whatever_its_comments_and_literals_contain(shop, query):
+    with shop.client.transaction(), shop.session() as writer, writer.begin():
+        writer.execute(text(CREDIT))
+        with shop.engine.connect() as reader:
+            reader.exec_driver_sql(query)
+    assert shop.balances() == [110, 100]
 
 
 @databases("mysql", "mariadb")

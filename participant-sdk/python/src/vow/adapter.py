@@ -28,7 +28,6 @@ from ._messages import Headers, Key, Payload
 from ._resource.connector import Connector
 from ._resource.pools import PoolTimeout
 from ._resource.resource import Resource
-from ._resource.savepoint import changes_data, is_write
 from ._resource.work import LOCAL, Work
 from ._snapshot.reader import Names, Reader, Reading, Retry
 from ._snapshot.scope import SNAPSHOT, Snapshot
@@ -326,10 +325,17 @@ class Session:
         self._check_caller()
         work.inspect_sql(statement)
 
+        is_text = isinstance(statement, str)
+        is_write = not (is_text and work.sql.is_read)
+        changes_data = not is_text or work.sql.changes_data
+
         try:
-            if self.is_read_only and changes_data(statement):
+            if work.sql.sets_isolation:
+                remedy = "set it in the database's connection options"
+                raise misuse("cannot change the isolation level in a transaction", remedy)
+            if self.is_read_only and changes_data:
                 raise misuse(f"cannot write to {self._resource.name} in a read-only session", "use another session")
-            preceding = self._savepoint.admit(self, is_write(statement), self.autocommit, work.settings.take_restores())
+            preceding = self._savepoint.admit(self, is_write, self.autocommit, work.settings.take_restores())
         except Error as error:
             work.fail(error)
             raise
@@ -343,7 +349,7 @@ class Session:
                 work.explain_aborted(error)
             raise
 
-        if not self._on_rollback and not self.autocommit and changes_data(statement):
+        if not self._on_rollback and not self.autocommit and changes_data:
             self._on_rollback = work.watch_rollback()
         return result
 

@@ -14,6 +14,7 @@ from typing import Any
 from ._client import Client
 from ._database import DriverDatabase
 from ._drivers.link import READER_OPTIONS, Fault, Guard, Handle, Link, LinkOptions, Result
+from ._drivers.sql import SQLITE
 from ._errors import Error, fail
 from ._messages import Headers, Key, Payload
 from ._names import Preparation
@@ -73,11 +74,15 @@ class _Handle(Handle):
         self._target.close()
 
     def _call(self, method: Any, *arguments: object, **options: object) -> Any:
+        if arguments and method.__name__ in ("execute", "executemany"):
+            self._guard.inspect_sql(arguments[0])
+
         result = self._guard.guarded(method, *arguments, **options)
         return _Handle(self._guard, result, self._parent or self) if isinstance(result, sqlite3.Cursor) else result
 
 
 class _Link(Link[sqlite3.Connection]):
+    DIALECT = SQLITE
     DRIVER_ERROR = (sqlite3.Error,)
     HANDLE = _Handle
     NOW = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import math
 import os
-import re
 import socket
 import threading
 import time
@@ -19,6 +18,7 @@ from .._errors import Error, fail, misuse
 from .._messages import Message
 from .._names import Preparation
 from .bridge import Runner, Suspend, TaskMutex
+from .sql import Dialect, Sql
 
 C = TypeVar("C")
 T = TypeVar("T")
@@ -67,11 +67,6 @@ class Rejection(Exception):
 
     def __str__(self) -> str:
         return str(self.args[1])
-
-
-def search_unquoted(pattern: re.Pattern[str], quoted: re.Pattern[str], sql: str) -> re.Match[str] | None:
-    """Searches the SQL outside its literals and comments, which `quoted` matches."""
-    return pattern.search(sql) and pattern.search(quoted.sub(" ", sql))
 
 
 class Guard(Generic[C]):
@@ -144,6 +139,7 @@ class Link(ABC, Generic[C]):
     vow.Error. The others raise the driver's errors.
     """
 
+    DIALECT: ClassVar[Dialect]
     DRIVER_ERROR: ClassVar[tuple[type[Exception], ...]]
     HANDLE: ClassVar[type[Handle]]  # only for the drivers that have a pool in the SDK
     IS_ASYNC: ClassVar[bool] = False
@@ -334,19 +330,15 @@ class Link(ABC, Generic[C]):
         """Returns true if the server has rejected a statement because an earlier one has failed the transaction."""
         return False
 
-    def must_retry(self, error: BaseException, sql: str) -> bool:
+    def must_retry(self, error: BaseException, sql: Sql) -> bool:
         """Returns true if the server would let the transaction commit without the statement that failed transiently."""
         return False
-
-    def find_session_lock(self, sql: str) -> str | None:
-        """Returns the function with which the SQL takes a lock that belongs to the connection, if it does."""
-        return None
 
     def read_settings(self, names: Sequence[str]) -> dict[str, str]:
         """Returns the value of each setting as a literal. Requires HAS_LOCAL_SETTINGS."""
         raise NotImplementedError
 
-    def commits_implicitly(self, sql: str) -> bool:
+    def commits_implicitly(self, sql: Sql) -> bool:
         """Returns true for a statement before which the server commits a local transaction."""
         return False
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -12,7 +13,8 @@ from .._catalog import ERRORS
 from .._errors import Error, fail, misuse
 from .._messages import Message
 from .._names import Preparation
-from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, Result, SeataBranch, search_unquoted
+from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, Result, SeataBranch
+from .sql import MYSQL, Sql, Statement, contains, scan
 
 SERVER_GONE = 2006
 _BAD_NULL = 1048
@@ -33,17 +35,7 @@ _FAULTS: dict[str, Fault] = {_ERRORS[SERVER_GONE]: "lost", _ERRORS[_READ_ONLY]: 
 _APPLICATION_ERRORS = {1048, 1062, 1792, 1213, 3101, *range(1397, 1403), 1440, 1613, 1614}
 _SETTINGS = ("version", "wsrep_on", "read_only", "super_read_only", "innodb_flush_log_at_trx_commit")
 _CHANGED_SETTINGS = ("autocommit", "innodb_lock_wait_timeout", "lock_wait_timeout")
-# A read-only transaction rejects only FOR UPDATE. InnoDB also locks the rows of a subquery in SET and DO.
-_LOCKING_READ = re.compile(
-    r"\b(for\s+share|in\s+share\s+mode)\b|^\s*(set(?!\s+statement)|do)\b.*\bselect\b", re.I | re.S
-)
-_OWN_LOCK_TIMEOUT = re.compile(r"\b(nowait|wait\s+\d+)\b", re.I)
-_SESSION_LOCK = re.compile(r"\b(get_lock)\s*\(", re.I)
-_IMPLICIT_COMMIT = re.compile(
-    r"(?:\s|(?:--|#)[^\n]*\n|/\*.*?\*/)*(?:alter|analyze|create|drop|grant|lock|optimize|rename|revoke|truncate)\b",
-    re.I | re.S,
-)
-_QUOTED = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|`[^`]*`|(?:--\s|#)[^\n]*|/\*(?!M?!).*?\*/""", re.S)
+_IMPLICIT_COMMITS = {"alter", "analyze", "create", "drop", "grant", "lock", "optimize", "rename", "revoke", "truncate"}
 _ASCII = "CHARACTER SET ascii COLLATE ascii_bin NOT NULL"
 _TABLES = {
     "vow_branch": f"""xid CHAR(40) {_ASCII}, branch VARCHAR(10) {_ASCII}, nonce BIGINT UNSIGNED NOT NULL,
@@ -81,6 +73,19 @@ def _number(error: BaseException) -> int:
     return error.args[0] if error.args and isinstance(error.args[0], int) else -1
 
 
+def _has_own_lock_timeout(statement: Statement) -> bool:
+    waits = any(word == "wait" and seconds[0].isdigit() for word, seconds in itertools.pairwise(statement))
+    return waits or "nowait" in statement
+
+
+def _takes_shared_locks(statement: Statement) -> bool:
+    """Returns true for the locking reads that a read-only transaction accepts. It rejects only FOR UPDATE."""
+    # InnoDB also locks the rows of a subquery in SET and DO.
+    if statement[0] in ("set", "do") and "select" in statement and statement[1] != "statement":
+        return True
+    return contains(statement, "for", "share") or contains(statement, "in", "share", "mode")
+
+
 def translate(error: Exception, operation: str) -> Error:
     number = _number(error)
     message = error.args[-1] if error.args else ""
@@ -104,6 +109,7 @@ def setting_errors(database: str, settings: Mapping[str, str]) -> Iterator[Error
 
 class MySQLLink(Link[C]):
     CURSOR: ClassVar[type[Any]]  # the plain cursor of a blocking driver
+    DIALECT = MYSQL
     MOVE_SAVEPOINT = "savepoint {0}"  # replaces one of the same name
     NOW = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)"
     LIST_TABLES = (
@@ -217,18 +223,14 @@ class MySQLLink(Link[C]):
             return "lock_timeout"
         return _FAULTS.get(key, "conflict")
 
-    def must_retry(self, error: BaseException, sql: str) -> bool:
+    def must_retry(self, error: BaseException, sql: Sql) -> bool:
         # MariaDB reports NOWAIT and WAIT as a timeout too, but the application has requested that one.
         if self.classify(error) == "lock_timeout":
-            return not search_unquoted(_OWN_LOCK_TIMEOUT, _QUOTED, sql)
+            return not any(map(_has_own_lock_timeout, sql.statements))
         return self.classify(error) not in (None, "lost")
 
-    def find_session_lock(self, sql: str) -> str | None:
-        call = search_unquoted(_SESSION_LOCK, _QUOTED, sql)
-        return call[1] if call else None
-
-    def commits_implicitly(self, sql: str) -> bool:
-        return bool(_IMPLICIT_COMMIT.match(sql))
+    def commits_implicitly(self, sql: Sql) -> bool:
+        return any(statement[0] in _IMPLICIT_COMMITS for statement in sql.statements)
 
     def is_application_error(self, error: BaseException) -> bool:
         return _number(error) in _APPLICATION_ERRORS
@@ -386,7 +388,7 @@ class MySQLLink(Link[C]):
     def bypasses_snapshot(self, statement: object) -> bool:
         if not isinstance(statement, str | bytes):
             return False
-        return bool(_LOCKING_READ.search(_QUOTED.sub(" ", _text(statement))))
+        return any(map(_takes_shared_locks, scan(_text(statement), MYSQL).statements))
 
     def find_prepared(self, branches: Sequence[SeataBranch]) -> list[SeataBranch]:
         try:

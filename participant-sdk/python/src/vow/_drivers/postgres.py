@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import math
-import re
 from abc import abstractmethod
 from collections.abc import Sequence
 from typing import Any
@@ -12,7 +11,8 @@ from typing import Any
 from .._errors import Error, fail
 from .._messages import Message
 from .._names import Preparation
-from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, SeataBranch, search_unquoted
+from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, SeataBranch
+from .sql import POSTGRES
 
 _CANCELLED_WAIT = "SyncRepWaitForLSN"  # the source of the notice about a cancelled wait for the standbys
 CONNECTION_FAILURE = "08006"
@@ -45,8 +45,6 @@ _WAITS_FOR_OWN_BRANCH = """with locks as materialized (select * from pg_catalog.
     and (w.pid = {pid} or w.pid in (
       select head.pid from locks own join locks head using (locktype, database, relation, page, tuple)
       where own.pid = {pid} and not own.granted and head.granted))"""
-_SESSION_LOCK = re.compile(r"\b(pg_(?:try_)?advisory_lock(?:_shared)?)\s*\(", re.I)
-_QUOTED = re.compile(r"""\b[Ee]'(?:[^'\\]|\\.|'')*'|'[^']*'|"[^"]*"|--[^\n]*|/\*.*?\*/""", re.S)
 # Connection exceptions, terminated sessions, an unknown completion, and the timeout of an idle transaction.
 _LOST = ("08", "57P", "40003", "25P03")
 _FEATURE_NOT_SUPPORTED = "0A000"
@@ -156,6 +154,7 @@ def _gid(branch: SeataBranch) -> str:
 class PostgresLink(Link[C]):
     """A PostgreSQL connection. Its driver is in autocommit mode, so that the SDK sends the begin itself."""
 
+    DIALECT = POSTGRES
     NOW = "(extract(epoch from clock_timestamp()) * 1000)::bigint"
     LIST_TABLES = (
         "select tablename::text, quote_ident(schemaname) || '.' || quote_ident(tablename) from pg_catalog.pg_tables "
@@ -252,10 +251,6 @@ class PostgresLink(Link[C]):
 
     def is_aborted(self, error: BaseException) -> bool:
         return _state(error) == _IN_FAILED_TRANSACTION
-
-    def find_session_lock(self, sql: str) -> str | None:
-        call = search_unquoted(_SESSION_LOCK, _QUOTED, sql)
-        return call[1] if call else None
 
     def read_settings(self, names: Sequence[str]) -> dict[str, str]:
         columns = ", ".join(f"pg_catalog.quote_nullable(pg_catalog.current_setting('{name}', true))" for name in names)

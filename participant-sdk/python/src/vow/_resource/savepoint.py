@@ -20,72 +20,13 @@ rules.
 
 from __future__ import annotations
 
-import re
 import threading
 
-from .._errors import fail, misuse
+from .._errors import fail
 
 _FIRST = "vow_app"
 _HOLDER = "vow_app_holder"
 _COMMITTED = object()  # stands for the sessions that have committed while another one was the holder
-_PREFIX = r"(?:\s|\(|--[^\n]*\n|/\*(?!!).*?\*/)*"  # comments, except those that MySQL executes
-_READ = re.compile(_PREFIX + r"(?:select|with|show|describe)\b", re.I | re.S)
-_NOT_ONLY_READ = re.compile(r"\b(?:insert|update|delete|merge|into|for\s+(?:key\s+)?share|share\s+mode)\b|;\s*\S", re.I)
-_CONTROL = re.compile(
-    _PREFIX + r"(?:begin(?!\s+not\b)|start\s+transaction|commit|end|abort|rollback(?!\s+(?:\w+\s+)?to\b)|xa)\b",
-    re.I | re.S,
-)
-# After a semicolon, BEGIN and END may belong to the body of a routine.
-_LATER_CONTROL = re.compile(r";\s*(?:commit|abort|rollback(?!\s+(?:\w+\s+)?to\b))\b", re.I)
-_LATER_END = re.compile(r";\s*end(?:\s+(?:work|transaction))?\s*(?:;|$)", re.I)
-_ROUTINE_BODY = re.compile(r"\b(?:procedure|function|trigger|event|atomic)\b", re.I)
-_QUOTED = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|(\$\w*\$).*?\1|--[^\n]*|/\*.*?\*/""", re.S)
-_KEEPS_DATA = re.compile(
-    _PREFIX + r"(?:select|values|table|explain|set|reset|lock|savepoint|release|rollback|declare|fetch|close)\b",
-    re.I | re.S,
-)
-_OWN_SAVEPOINT = re.compile(
-    _PREFIX + r"""(?:savepoint|(rollback)\s+(?:\w+\s+)?to(?:\s+savepoint)?)\s+["`]?(\w+)""", re.I | re.S
-)
-_ISOLATION = re.compile(_PREFIX + r"set\s+transaction\s+isolation\b", re.I | re.S)
-
-
-def controls_transaction(sql: str) -> bool:
-    """Returns true if a statement of the SQL would begin or end the transaction."""
-    if _CONTROL.match(sql):
-        return True
-
-    # Look for the words first, because removing the literals of a large statement is slow.
-    if ";" not in sql or not any(word in sql.lower() for word in ("commit", "abort", "rollback", "end")):
-        return False
-
-    unquoted = _QUOTED.sub(" ", sql)
-    has_end = _LATER_END.search(unquoted) and not _ROUTINE_BODY.search(unquoted)
-    return bool(has_end or _LATER_CONTROL.search(unquoted))
-
-
-def find_own_savepoint(sql: str) -> tuple[str, bool] | None:
-    """Returns the name of the savepoint that the application's SQL sets or returns to, and true if it returns."""
-    match = _OWN_SAVEPOINT.match(sql)
-    return (match[2].lower(), bool(match[1])) if match else None
-
-
-def changes_data(statement: object) -> bool:
-    """Returns true for a write that does more than take a lock, change a setting or manage a savepoint."""
-    return is_write(statement) and not (isinstance(statement, str) and _KEEPS_DATA.match(statement))
-
-
-def is_write(statement: object) -> bool:
-    """Returns true unless the statement is known to be a read. Raises Misuse if it would set the isolation level."""
-    if not isinstance(statement, str):
-        return True
-
-    if _ISOLATION.match(statement):
-        raise misuse(
-            "cannot change the isolation level in a transaction", "set it in the database's connection options"
-        )
-
-    return not _READ.match(statement) or bool(_NOT_ONLY_READ.search(statement))
 
 
 class Savepoint:

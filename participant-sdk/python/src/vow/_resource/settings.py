@@ -8,10 +8,8 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-_CANDIDATE = re.compile(r"\bset(?:_config|\s+local)\b|(?:^|;|\*/)\s*set\b", re.I)
-_TOKEN = re.compile(
-    r"""--[^\n]*|/\*.*?\*/|(\$[a-z_]*\$).*?\1|'(?:[^']|'')*'|%%|%s|%\(\w+\)s|\$\d+|::\w+|(?:[\w.]|"[^"]*")+|\S""", re.S
-)
+from .._drivers.sql import Sql, Statement, unquoted
+
 _NAME = re.compile(r"(?!transaction(?:_(?!timeout)\w+)?$|seed$)[\w.]+")  # the excluded ones cannot be set back
 _KEYWORDS = {
     "time": "timezone",
@@ -22,53 +20,55 @@ _KEYWORDS = {
 }
 
 
-def changed_settings(sql: str, parameters: Any) -> dict[str, bool]:
+def changed_settings(sql: Sql, parameters: Any) -> dict[str, bool]:
     """Returns whether the SQL's last change of each setting is local. Omits a name that the server computes."""
-    if not _CANDIDATE.search(sql):
+    if "set_config" not in sql.functions and not any(statement[0] == "set" for statement in sql.statements):
         return {}
 
-    tokens = [";", *_tokens(sql, parameters), ";"]
     is_local = {}
-    for index, token in enumerate(tokens):
-        if token == "set" and tokens[index - 1] == ";":
-            scope = tokens[index + 1]
-            name = tokens[index + 2] if scope in ("local", "session") else scope
-            is_local[_KEYWORDS.get(name, name)] = scope == "local"
-        elif token.removeprefix("pg_catalog.") == "set_config":
-            match list(_arguments(tokens[index + 2 :])):
-                case [[name], _, [flag]] if name.startswith("'"):
-                    is_local[name.strip("'")] = flag in ("true", "'true'", "'t'", "'on'")
+    for statement in _with_parameters(sql, parameters):
+        match statement:
+            case ["set", "local", name, *_]:
+                is_local[_KEYWORDS.get(name, unquoted(name))] = True
+            case ["set", "session", name, *_] | ["set", name, *_]:
+                is_local[_KEYWORDS.get(name, unquoted(name))] = False
+
+        for name, flag in _set_config_calls(statement):
+            is_local[name.strip("'")] = flag in ("true", "'true'", "'t'", "'on'")
     return {name: value for name, value in is_local.items() if _NAME.fullmatch(name)}
 
 
-def _tokens(sql: str, parameters: Any) -> Iterator[str]:
-    """Yields the tokens in lowercase, without comments and casts. A parameter becomes a literal."""
+def _with_parameters(sql: Sql, parameters: Any) -> Iterator[Statement]:
+    """Yields the statements in lowercase and without casts. A parameter becomes a literal."""
     named = parameters if isinstance(parameters, Mapping) else {}
     positional = parameters if isinstance(parameters, list | tuple) else ()
     values = {f"%({name})s": value for name, value in named.items()}
     values |= {f"${number}": value for number, value in enumerate(positional, 1)}
     remaining = iter(positional)
 
-    for match in _TOKEN.finditer(sql):
-        token = match[0]
-        if token == "%s" or token in values:
-            value = values[token] if token in values else next(remaining, "")
-            yield f"'{value}'".lower()
-        elif not token.startswith(("--", "/*", "::")):
-            yield token.lower().replace('"', "")
+    def bind(token: str) -> str:
+        if token == "%s":
+            return f"'{next(remaining, '')}'"
+        return f"'{values[token]}'" if token in values else token
+
+    for statement in sql.statements:
+        yield [bind(token).lower() for token in statement if not token.startswith("::")]
 
 
-def _arguments(tokens: list[str]) -> Iterator[list[str]]:
-    """Splits the tokens after the opening parenthesis of a call."""
-    start = depth = 0
-    for index, token in enumerate(tokens):
-        if depth == 0 and token in (",", ")"):
-            yield tokens[start:index]
-            start = index + 1
-
-        depth += (token in ("(", "[")) - (token in (")", "]"))
-        if depth < 0:
-            return
+def _set_config_calls(statement: Statement) -> Iterator[tuple[str, str]]:
+    """Yields the first and the last argument of each call in which those are a literal and a single token."""
+    open_lists: list[list[int]] = []  # the positions of each open bracket, and of its commas
+    for position, token in enumerate(statement):
+        if token in ("(", "["):
+            open_lists.append([position])
+        elif token == "," and open_lists:
+            open_lists[-1].append(position)
+        elif token in (")", "]") and open_lists:
+            match open_lists.pop():
+                case [start, first_comma, last_comma] if unquoted(statement[start - 1]) == "set_config":
+                    name, flag = statement[start + 1], statement[last_comma + 1]
+                    if name.startswith("'") and first_comma == start + 2 and position == last_comma + 2:
+                        yield name, flag
 
 
 @dataclass

@@ -12,12 +12,13 @@ from typing import Any, NoReturn, Protocol, TypeVar, cast
 from .._ambient import ambient_variable
 from .._callbacks import Callback
 from .._drivers.link import REQUEST_TIMEOUT, C, Guard, Handle, Link
+from .._drivers.sql import scan
 from .._errors import Error, Failures, fail, misuse, transaction_finished
 from .._names import Preparation
 from .._threads import backoff, log
 from .markers import Markers
 from .pools import BorrowedPool, Pool
-from .savepoint import Savepoint, controls_transaction, find_own_savepoint
+from .savepoint import Savepoint
 from .settings import LocalSettings, changed_settings
 
 T = TypeVar("T")
@@ -68,6 +69,7 @@ class Work(Guard[C]):
         self.callbacks: list[Callback] = []  # only without an enclosing transaction
         self.savepoint = self._new_savepoint()
         self.settings = LocalSettings()
+        self.sql = scan("", self.connector.link_type.DIALECT)  # of the application's latest statement
         self.deadline = math.inf
         self.message_xid: str | None = None  # the transaction whose other branches precede the delivery of a message
         self.has_written = False  # by a statement of the SDK
@@ -77,7 +79,6 @@ class Work(Guard[C]):
         self._is_interrupted = False
         self._transient: Error | None = None
         self._retry_cause: Error | None = None  # a transient error that has prevented the commit
-        self._sql = ""  # of the application's latest statement
         self._on_rollback: dict[str, Callable[[], None]] = {}  # for each of the application's savepoints
 
     def _new_savepoint(self) -> Savepoint:
@@ -156,17 +157,16 @@ class Work(Guard[C]):
     def inspect_sql(self, sql: object) -> None:
         with self._mutex:
             self._check_usable()
-            self._sql = _text_of(sql, self.link.connection)
+            self.sql = scan(_text_of(sql, self.link.connection), self.link.DIALECT)
 
-            if function := self.link.find_session_lock(self._sql):
-                self.reject(fail("session_lock", function, self.connector.name))
-            if controls_transaction(self._sql):
-                message = f"cannot run {self._sql[:40]!r} in a transaction of Vow"
+            if self.sql.session_lock:
+                self.reject(fail("session_lock", self.sql.session_lock, self.connector.name))
+            if self.sql.controls_transaction:
+                message = f"cannot run {self.sql.text[:40]!r} in a transaction of Vow"
                 remedy = "remove BEGIN, COMMIT and ROLLBACK from the SQL; end a library's session with its methods"
                 self.reject(misuse(message, remedy))
 
-            if savepoint := find_own_savepoint(self._sql):
-                name, is_rollback = savepoint
+            for name, is_rollback in self.sql.savepoints:
                 if not is_rollback:
                     self._on_rollback[name] = self.watch_rollback()
                 elif name in self._on_rollback:
@@ -174,7 +174,7 @@ class Work(Guard[C]):
 
     def keep_settings(self, session: object, parameters: object, execute: Callable[[], T]) -> T:
         """Executes the inspected statement, and records the previous values of the settings that it changes locally."""
-        is_local = changed_settings(self._sql, parameters) if self.link.HAS_LOCAL_SETTINGS else {}
+        is_local = changed_settings(self.sql, parameters) if self.link.HAS_LOCAL_SETTINGS else {}
         if not is_local:
             return execute()
 
@@ -205,7 +205,7 @@ class Work(Guard[C]):
         if self.enclosing:
             self.enclosing.record_transient(transient)
 
-        if self.link.must_retry(self.connector.unwrap(error), self._sql):
+        if self.link.must_retry(self.connector.unwrap(error), self.sql):
             self._retry_cause = transient
             self.fail(transient)
 
@@ -292,7 +292,7 @@ class LocalWork(Work[C]):
 
     def inspect_sql(self, sql: object) -> None:
         super().inspect_sql(sql)
-        self._may_have_committed |= self.link.commits_implicitly(self._sql)
+        self._may_have_committed |= self.link.commits_implicitly(self.sql)
 
     def roll_back(self, preparation: Preparation | None, cause: BaseException) -> None:
         """Also raises VOW-5217 if a statement has committed a part of the work, which `cause` would hide."""
