@@ -205,6 +205,15 @@ class Template(NamedTuple):
 def python(catalog):
     yield PYTHON_HEADER
 
+    yield "class Code:"
+    yield '    """The codes of the errors that this SDK raises, by the names of their entries in the catalog."""\n'
+    raised = {error.code for error in catalog.errors_of("python")}
+    for entry in catalog.entries:
+        if entry.code in raised:
+            name = "_".join(re.findall(r"[A-Z0-9]+", entry.name.upper().replace("'", "")))
+            yield f"    {name} = {quote(entry.code)}"
+    yield "\n"
+
     yield "ERRORS = {"
     for error in catalog.errors_of("python"):
         fields = [quote(error.code), quote(pascal_case(error.error_class)), quote(error.outcome), error.retryable]
@@ -217,6 +226,12 @@ def python(catalog):
         yield f'    {quote(key)}: Template({quote(error.code)}, "Error", "rolled_back", {error.retryable},'
         yield f"        {quote(message)},"
         yield f"        {quote(error.remedy['python'])}, {tuple(error.numbers)}),"
+    yield "}\n"
+
+    yield "# The code of each verdict that is a failure, for a response without a reason."
+    yield "VERDICT_CODES = {"
+    for verdict, code in VERDICT_CODES.items():
+        yield f"    {quote(verdict)}: {quote(code)},"
     yield "}\n"
 
     yield "# The code of each reason of a verdict, and whether it is retryable."

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
-from ._catalog import ERRORS, REASONS
+from ._catalog import ERRORS, REASONS, VERDICT_CODES, Code
 
 Outcome = Literal["committed", "rolled_back", "unknown"]
 
@@ -112,15 +112,6 @@ class Failures:
 _KINDS: list[type[Error]] = [Error, ServiceError, LockLost, *Error.__subclasses__()]
 _CLASSES = {kind.__name__: kind for kind in _KINDS}
 
-# The codes of the coordinator's responses that have no reason.
-VERDICT_CODES = {
-    "overloaded": "VOW-3003",
-    "invalid": "VOW-3004",
-    "denied": "VOW-2013",
-    "wrong_cluster": "VOW-2010",
-    "forgotten": "VOW-2004",
-}
-
 
 def fail(key: str, /, *details: object, retryable: bool | None = None, remedy: str = "", **names: object) -> Error:
     """Returns the error from the catalog. The details fill the placeholders of the message, then of the remedy.
@@ -158,14 +149,14 @@ def verdict_error(name: str, response: Mapping[str, Any], outcome: Outcome) -> E
         cause += f" ({response['message']})"
 
     # The reason has a more specific code than the verdict.
-    verdict_code = VERDICT_CODES.get(verdict, "VOW-2101")
+    verdict_code = VERDICT_CODES.get(verdict, VERDICT_CODES["rolled_back"])
     code, retryable = REASONS.get(reason, (verdict_code, False))
     if outcome == "rolled_back":
         message = f"'{name}' was not committed: {cause}"
         return RolledBack(code, message, f"see `vow explain {code}`", retryable=retryable or verdict == "overloaded")
 
     if verdict != "forgotten":
-        code = "VOW-2008"
+        code = Code.OUTCOME_UNKNOWN
     message = f"the outcome of '{name}' is unknown: the last response was {cause}"
     remedy = f"do not retry; call Client.wait_for_outcome() to get the outcome; see `vow explain {code}`"
     return OutcomeUnknown(code, message, remedy, outcome="unknown")

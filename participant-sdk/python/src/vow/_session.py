@@ -15,13 +15,14 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from ._errors import VERDICT_CODES, Error, fail, misuse
+from ._catalog import VERDICT_CODES
+from ._errors import Error, fail, misuse
 from ._http import REJECTIONS, Channel, Reply
 from ._names import MAX_SEQUENCE, Xid
 from ._threads import backoff, log
 
 Body = Callable[["Session"], dict[str, Any]]
-_VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", *VERDICT_CODES}
+_VERDICTS = {"committed", "nothing_to_commit", "accepted", *VERDICT_CODES}
 _POLL_MS = 1000
 _AWAITED_BACKOFF = 0.1  # the longest backoff while callers need a session
 _FIRST_WARNING_DELAY = 2  # without a session

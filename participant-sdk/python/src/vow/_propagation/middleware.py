@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
+from .._catalog import Code
 from .._client import Client
 from .._errors import Error, RolledBack, Unavailable, fail, misuse
 from .._threads import log
@@ -167,7 +168,7 @@ class Exchange:
 
         # A handler that swallows a transient error and reports success fails only in the prepare.
         recorded = self._attempts[-1].recorded_error() if self._attempts else None
-        is_undone = error.outcome == "rolled_back" and error.code != "VOW-5074"
+        is_undone = error.outcome == "rolled_back" and error.code != Code.ROLLBACK_NOT_FINISHED
         if recorded and recorded.retryable and not error.retryable and is_undone:
             error = recorded
         return _problem(self._name, error, self._is_called)
@@ -264,9 +265,9 @@ def _problem(name: str, error: Error, is_called: bool) -> Response:
     is_unknown = error.outcome == "unknown"
     retryable = is_called if is_unknown else error.retryable
 
-    if error.code == "VOW-5008":
+    if error.code == Code.MISSING_CONTEXT:
         status = HTTPStatus.BAD_REQUEST
-    elif error.code == "VOW-5063":
+    elif error.code == Code.UNTRUSTED_CALLER:
         status = HTTPStatus.FORBIDDEN
     elif is_unknown and not is_called:
         status = HTTPStatus.INTERNAL_SERVER_ERROR

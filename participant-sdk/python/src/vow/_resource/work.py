@@ -11,6 +11,7 @@ from typing import Any, NoReturn, Protocol, TypeVar, cast
 
 from .._ambient import ambient_variable
 from .._callbacks import Callback
+from .._catalog import Code
 from .._drivers.link import REQUEST_TIMEOUT, C, Guard, Handle, Link
 from .._drivers.sql import scan
 from .._errors import Error, Failures, fail, misuse, transaction_finished
@@ -302,7 +303,7 @@ class LocalWork(Work[C]):
                 self.link.set_timeout(REQUEST_TIMEOUT)
                 self.link.check_local(self.branch)
         except Error as error:
-            if error.code == "VOW-5217":
+            if error.code == Code.TRANSACTION_ENDED_BY_APPLICATION:
                 raise error from cause
         finally:
             super().roll_back(preparation, cause)

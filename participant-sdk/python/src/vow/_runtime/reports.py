@@ -6,6 +6,7 @@ import threading
 from collections import deque
 from typing import Any
 
+from .._catalog import Code
 from .._errors import Error, describe
 from .._names import Preparation, to_json
 from .._session import Coordinator
@@ -14,7 +15,8 @@ from .._threads import log, spawn
 BATCH_PAUSE = 0.005
 _MAX_QUEUED = 10_000  # the coordinator resends the commands of the reports beyond that
 _MAX_REPORT_BYTES = 400_000
-_REASSIGN_CODES = ("VOW-5010", "VOW-5030", "VOW-5061")  # another process may succeed
+# This process lacks the action, the step or the mode, but another one may have it.
+_REASSIGN_CODES = (Code.UNKNOWN_ACTION, Code.SAGA_STEP_NOT_REGISTERED, Code.MODE_NOT_SUPPORTED_BY_THIS_SDK)
 
 
 class Reports:

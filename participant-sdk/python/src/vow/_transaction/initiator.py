@@ -7,6 +7,7 @@ import math
 import time
 from typing import Any
 
+from .._catalog import Code
 from .._errors import Error, describe, fail, misuse, verdict_error
 from .._names import Xid, to_json
 from .._runtime.registered import begin_registered
@@ -27,7 +28,7 @@ _UNDECIDED = ("unknown", "overloaded")
 
 def is_retried(error: BaseException) -> bool:
     """Returns true if a retry loop makes another attempt. Retries of VOW-5001 would occupy the caller in an outage."""
-    return isinstance(error, Error) and error.retryable and error.code != "VOW-5001"
+    return isinstance(error, Error) and error.retryable and error.code != Code.NO_COORDINATOR
 
 
 def _begin_native(coordinator: Coordinator, name: str, timeout: float) -> tuple[Session, Xid]:

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Collection
 from typing import Any
 
+from .._catalog import VERDICT_CODES
 from .._client import Client
 from .._errors import RolledBack
 from .._names import Preparation, Xid
@@ -89,7 +90,7 @@ class _Rehearsal(Initiator):
 
     def _vote(self) -> None:
         message = f"check_rollback has rolled back the first attempt of '{self.name}'"
-        raise RolledBack("VOW-2101", message, retryable=True)
+        raise RolledBack(VERDICT_CODES["rolled_back"], message, retryable=True)
 
     def _ended(self, error: BaseException | None) -> BaseException | None:
         error = super()._ended(error)
