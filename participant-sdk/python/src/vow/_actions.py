@@ -10,7 +10,7 @@ from ._names import Preparation, Xid, to_json
 from ._resource.barrier import FINISHED, NO_DEADLINE, Row, decode
 from ._resource.resource import Resource
 from ._resource.work import LocalWork
-from ._steps import Result, Step, awaited, completed, finished, refused
+from ._steps import Step, StepResult, awaited, completed, finished, refused
 from ._threads import EventLoop
 from ._transaction.context import current_attempt
 
@@ -95,20 +95,19 @@ class DatabaseStep(Step):
         row = Row(nonce=1, kind="step", action=self._action, state=state, payload=payload)
         return self._rows.add(work, xid, row, NO_DEADLINE)
 
-    def _recorded_result(self, work: LocalWork[Any], xid: str) -> Result:
+    def _recorded_result(self, work: LocalWork[Any], xid: str) -> StepResult:
         """Returns the result of the earlier attempt that added the row.
 
         It returns a refusal instead of raising it, so that the local transaction commits (proof by update).
         """
         row = self._rows.find(work, xid)
         if row and row.state == "committed":
-            _, report = completed(decode(row.payload))
-            return "duplicate", report
+            return StepResult("duplicate", completed(decode(row.payload)).report)
         if row and row.state == "cancelled":
             return refused(row.payload.decode(errors="replace") or "the step was compensated")
         raise fail("step_in_doubt")
 
-    def execute(self, preparation: Preparation, task: dict[str, Any]) -> Result:
+    def execute(self, preparation: Preparation, task: dict[str, Any]) -> StepResult:
         xid = preparation.xid
         added = False
         try:
@@ -123,10 +122,10 @@ class DatabaseStep(Step):
                 return completed(decode(output))
         except Error as error:
             if not added and self._resource.connector.link_type.classify(error.__cause__ or error) == "lock_timeout":
-                return "duplicate", None  # another attempt is running, and will report
+                return StepResult("duplicate", report=None)  # another attempt is running, and will report
             raise
 
-    def refuse(self, preparation: Preparation, reason: str) -> Result:
+    def refuse(self, preparation: Preparation, reason: str) -> StepResult:
         # Record the refusal before it is reported. Without a row, another attempt could still take effect.
         with self._resource.local(preparation.branch) as work:
             if self._add(work, preparation.xid, "cancelled", reason.encode()):

@@ -5,15 +5,23 @@ from __future__ import annotations
 import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
 from contextvars import ContextVar
-from typing import Any, NamedTuple, TypeVar
+from dataclasses import dataclass
+from typing import Any, Literal, NamedTuple, TypeVar
 
 from ._errors import Refused, describe, fail, misuse
 from ._names import Preparation, is_name, to_json
 from ._threads import EventLoop
 
 T = TypeVar("T")
-Result = tuple[str, dict[str, Any] | None]  # the outcome for the span, and the fields of the report, if any
 _MAX_OUTPUT_BYTES = 64 << 10
+
+
+@dataclass(frozen=True)
+class StepResult:
+    """The result of a step or a compensation that has not failed."""
+
+    outcome: Literal["completed", "refused", "compensated", "duplicate"]  # for the span
+    report: dict[str, Any] | None  # the fields for the coordinator, or None if another attempt will send them
 
 
 class _Running(NamedTuple):
@@ -55,12 +63,12 @@ def _awaiting(callback: Callable[..., object]) -> Callable[..., object]:
     return lambda *arguments: awaited(_RUNNING.get().loop, callback(*arguments))
 
 
-def completed(output: object) -> Result:
-    return "completed", {"completed": True, "output": output}
+def completed(output: object) -> StepResult:
+    return StepResult("completed", {"completed": True, "output": output})
 
 
-def refused(reason: str) -> Result:
-    return "refused", {"completed": False, "refused": True, "error": reason}
+def refused(reason: str) -> StepResult:
+    return StepResult("refused", {"completed": False, "refused": True, "error": reason})
 
 
 class Step:
@@ -71,12 +79,12 @@ class Step:
         self._execute = _awaiting(execute)
         self._compensate = _awaiting(compensate) if compensate else None
 
-    def run(self, action: str, preparation: Preparation, task: dict[str, Any], loop: EventLoop) -> Result:
+    def run(self, action: str, preparation: Preparation, task: dict[str, Any], loop: EventLoop) -> StepResult:
         token = _RUNNING.set(_Running(f"{preparation.xid}.{preparation.branch}", loop))
         try:
             if action == "compensate_step":
                 self.compensate(preparation, task)
-                return "compensated", {"completed": True}
+                return StepResult("compensated", {"completed": True})
 
             if task["compensable"] and not self._compensate:
                 raise Refused(f"'{self.name}' has no compensation; make it the pivot, or set compensate to 'none'")
@@ -88,12 +96,12 @@ class Step:
         finally:
             _RUNNING.reset(token)
 
-    def execute(self, preparation: Preparation, task: dict[str, Any]) -> Result:
+    def execute(self, preparation: Preparation, task: dict[str, Any]) -> StepResult:
         output = self._execute(task.get("input"))
         self._encode(output)  # fails unless the output can be reported
         return completed(output)
 
-    def refuse(self, preparation: Preparation, reason: str) -> Result:
+    def refuse(self, preparation: Preparation, reason: str) -> StepResult:
         return refused(reason)
 
     def compensate(self, preparation: Preparation, task: dict[str, Any]) -> None:

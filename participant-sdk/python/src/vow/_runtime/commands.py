@@ -105,11 +105,11 @@ class Commands:
             try:
                 if resource not in self.registry.steps:
                     raise fail("step_unknown", resource)
-                outcome, result = self.registry.steps[resource].run(action, preparation.validated(), task, self.loop)
+                result = self.registry.steps[resource].run(action, preparation.validated(), task, self.loop)
             except Exception as error:
                 span.end("failed", error)
                 self.reports.add_failure(preparation, action, error)
             else:
-                span.end(outcome)
-                if result:
-                    self.reports.add(preparation, action, result)
+                span.end(result.outcome)
+                if result.report:
+                    self.reports.add(preparation, action, result.report)
