@@ -98,7 +98,8 @@ class DatabaseStep(Step):
     def _recorded_result(self, work: LocalWork[Any], xid: str) -> StepResult:
         """Returns the result of the earlier attempt that added the row.
 
-        It returns a refusal instead of raising it, so that the local transaction commits (proof by update).
+        It returns a refusal instead of raising it, so that the local transaction commits. Only that commit shows that
+        the standbys have the row, which a failover could otherwise lose after the result has been reported.
         """
         row = self._rows.find(work, xid)
         if row and row.state == "committed":

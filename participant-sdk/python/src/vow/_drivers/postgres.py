@@ -369,8 +369,8 @@ class PostgresLink(Link[C]):
             key = _PHASE_TWO_ERRORS.get(_state(error), "phase_two_failed")
             raise fail(f"postgres.{key}", operation, error, name=preparation) from error
 
-        # Report a commit through a pooler as missing, so that the caller probes its marker (proof by update).
-        # The pooler's session may have skipped the wait for the standbys, or hidden its cancellation.
+        # Report a commit through a pooler as missing, so that the caller writes its marker, which waits for the
+        # standbys. The pooler's session may have skipped that wait, or hidden its cancellation.
         return action == "rollback" or not self.facts["pooled"]
 
     def probe(self, table: str, key: str) -> int:

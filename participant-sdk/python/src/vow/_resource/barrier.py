@@ -1,6 +1,13 @@
 """The table vow_branch, whose rows make tcc actions and saga steps take effect once.
 
-A row changes in the same local transaction as the work that it records.
+Their work commits in a local transaction, and their requests can be repeated, delayed and reordered. Suppose that a try
+stalls, its transaction times out, and the cancel arrives first. It has nothing to undo, and if the try then ran, its
+reservation would stay forever. Likewise, a confirm whose report is lost is sent again, and would run twice.
+
+So each branch has one *barrier row*, which changes in the same local transaction as the work that it records. A try or
+a step runs only if it can insert the row. A cancel that finds no row inserts a cancelled one, which blocks the late
+try, and a repeated request finds the row finished, and skips its work. The row of a tcc action is deleted only after
+its transaction's deadline, when the insert of a try fails anyway; that of a step only after its saga has finished.
 docs/internals/participant-sql.md has the transitions.
 """
 
@@ -86,8 +93,8 @@ class Rows:
         if not rows:
             return None
 
-        # Update a finished row, because the primary can show a commit that its standbys lack. The commit of
-        # this transaction then waits until they have the row (proof by update, docs/internals/participant-sql.md).
+        # Update a finished row, because the primary can show a commit that its standbys lack, and that a failover
+        # would lose. The commit of this transaction then waits until they have the row.
         row = Row(*rows[0])
         if row.state in FINISHED and self._sql.IS_SERVER:
             work.write(f"update {self._table} set created_at = created_at + 1 where {key}")

@@ -1,7 +1,13 @@
 """The tables vow_xa and vow_expiry, which tell the outcome of a branch that is no longer prepared.
 
-A branch inserts its marker as its last statement, so the marker commits if and only if the work does. Rows are deleted
-only below the expiry bound, and every commit below that bound has been confirmed.
+A server forgets a prepared branch once it is finished. Suppose that COMMIT PREPARED succeeds, its response is lost, and
+the repeated command gets "does not exist". The same error follows if a failover has lost the prepare, or an operator
+has rolled the branch back. Taking it for a success would hide lost work. So a branch inserts a *marker* row into vow_xa
+as its last statement, which commits if and only if the work does. For a missing branch, the marker decides.
+
+Markers cannot stay forever, and a deleted one would look like lost work. So they are deleted only below the *expiry
+bound* in vow_expiry, which never passes a commit that the coordinator has not seen confirmed. A missing branch below
+that bound counts as finished.
 """
 
 from __future__ import annotations
@@ -39,8 +45,8 @@ class Markers:
             if self.has_expired(link.query, preparation):
                 return
 
-            # Probe the marker instead of reading it, because a failover could lose a marker that only the
-            # primary has (proof by update, docs/internals/participant-sql.md).
+            # Write the marker instead of reading it. The primary can show a commit that its standbys lack, and that a
+            # failover would lose after this process has confirmed it. A write returns only once they have both.
             link.set_timeout(REQUEST_TIMEOUT)
             nonce = link.probe(self._table, marker_key(preparation, self._name))
         except link.DRIVER_ERROR as error:

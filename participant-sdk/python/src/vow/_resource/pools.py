@@ -1,4 +1,15 @@
-"""The connections to one database. They have deadlines, and follow the primary through a failover."""
+"""The connections to one database. They have deadlines, and follow the primary through a failover.
+
+An open connection does not notice a failover. A frozen primary keeps its sockets open, so a request would wait forever.
+A demoted one still lets running transactions prepare, on a server where phase two will never look. So a watchdog shuts
+down each socket at its deadline, and a monitor checks every second that the server is writable. If that check fails, a
+new *generation* begins, and no connection of an earlier one is used for new work.
+
+Work also must not starve the requests that it waits for. If all connections wait for a row that a prepared branch has
+locked, the commit of that branch would find none. On a server, phase two and recovery therefore have a pool of their
+own. A connection that is borrowed from the application returns with its settings restored, or else with its socket shut
+down. Otherwise the application's next write could join an abandoned transaction, and never commit.
+"""
 
 from __future__ import annotations
 

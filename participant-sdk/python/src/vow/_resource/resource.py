@@ -255,7 +255,7 @@ class Resource(Generic[C]):
         if is_proven:
             return True
 
-        # Probe the marker, because only it can show the outcome (proof by update).
+        # The server no longer has the branch, so only its marker shows whether it has committed or was lost.
         if may_probe:
             self.open_tables()
             self.pools.control.run(action, lambda link: self.markers.verify(link, preparation, action))
@@ -295,8 +295,8 @@ class Resource(Generic[C]):
                 return
 
         # Keep these checks outside the block, where raising would roll back. find() has updated a finished row,
-        # and only the local commit shows that the standbys have it (proof by update). Otherwise a failover could
-        # lose the row after the coordinator has acted on the error.
+        # and only the local commit shows that the standbys have it. Otherwise a failover could lose the row
+        # after the coordinator has acted on the error.
         if state == final_state:
             return  # an earlier attempt has finished the branch
         if state is None and not is_confirm:

@@ -1,4 +1,15 @@
-"""Tracks the prepares and local commits of one database, and limits them while they time out."""
+"""Limits the prepares and local commits of one database while they time out, and reports that its writes fail.
+
+With synchronous replication, a prepare or commit waits until a standby has it. If the standby is down, the SDK closes
+the socket at its deadline, but the server's session keeps waiting, and keeps its locks. Each retry would leave one more
+such session, until the server has none left, even for an administrator. So after one timeout, this process sends only
+one prepare or commit at a time, until one that has written succeeds. The others wait for up to 2 s, and then fail with
+a retryable error.
+
+Such a server still answers reads, so the recovery scan succeeds, and `vow status` would report a healthy database while
+nothing commits. The results of the attempts are therefore recorded here, and each scan sends write_error() to the
+leader. "Connections" in docs/internals/participant-sql.md has the limits.
+"""
 
 from __future__ import annotations
 
@@ -19,21 +30,18 @@ _MAX_IDLE_TIME = 30
 
 
 class Throttle(Generic[C]):
-    """Admits one prepare or local commit at a time after one has timed out, until one succeeds.
-
-    A session that waits for a standby outlives its socket, so unlimited attempts would use up the server's sessions.
-    """
+    """The prepares and local commits of one database, which are called attempts here. Thread-safe."""
 
     def __init__(self, resource: str) -> None:
         self._resource = resource
         self._mutex = threading.RLock()
         self._changed = threading.Condition(self._mutex)
-        self._admitted: Link[C] | None = None
-        self._in_flight: set[Link[C]] = set()
+        self._admitted: Link[C] | None = None  # the only attempt that may run after a timeout
+        self._in_flight: set[Link[C]] = set()  # the running attempts that have written
         self._reset()
 
     def _reset(self) -> None:
-        self._busy_since = time.monotonic()  # the last success, or the end of the last pause
+        self._busy_since = time.monotonic()  # the last success, or the start of an attempt while none was in flight
         self._has_timed_out = False
         self._failures = 0
         self._last_failure = ""
@@ -42,7 +50,11 @@ class Throttle(Generic[C]):
 
     @contextlib.contextmanager
     def admit(self, link: Link[C], has_written: bool = True) -> Iterator[None]:
-        """Guards a prepare or commit. One without a write needs no standby, so it counts only if it times out."""
+        """Runs the block, which sends a prepare or commit, in its turn, and records the result.
+
+        A commit without a write does not wait for the standby, so its success proves nothing, and only its timeout
+        counts. An error that the application has caused, such as a deferred constraint, does not count either.
+        """
         self._enter(link, has_written)
         failure = None
         counts = has_written
@@ -63,7 +75,11 @@ class Throttle(Generic[C]):
                     self._reset()
 
     def record_request(self) -> None:
-        """Keeps the failures current. Work that waits for the locks of a hanging commit never attempts its own."""
+        """Notes that work has requested a connection, so that write_error() keeps reporting the earlier failures.
+
+        The report ends after 30 s without a failure, because the process may be idle. But new work can also be stuck
+        behind the row locks of a hanging commit. It then fails before its own commit, and adds no failure here.
+        """
         with self._mutex:
             self._active_at = time.monotonic()
 

@@ -1,4 +1,15 @@
-"""Recovery of one database: finishes the branches whose vote or command was lost, and deletes expired rows."""
+"""Recovery of one database: finishes the branches whose vote or command was lost, and deletes expired rows.
+
+Suppose that a process prepares a branch, and dies before it votes. The coordinator has never heard of that branch, so
+it sends no command, and the branch would keep its locks forever. The participant cannot roll it back on its own either:
+a prepared branch looks the same if its vote has arrived, and the transaction has committed.
+
+So each process lists the database's prepared branches and open barrier rows every few seconds, sends them to the
+leader, and executes only the leader's resolutions. It never finishes a branch that one of its own transactions is
+using. The same scan tells the leader whether the database works, and learns below which time all commits are confirmed,
+which limits the deletion of markers and barrier rows. "Recovery" in docs/internals/participant-protocol.md has the
+rules.
+"""
 
 from __future__ import annotations
 
@@ -154,7 +165,8 @@ class Recovery:
         described = self._describe(prepared)
         old = [branch for branch in described if branch["state"] == "prepared" and branch["age_ms"] >= min_age_ms]
 
-        # The page 0 is no part of a scan, so it clears none of the leader's findings.
+        # Send these as the page 0, which is no part of a scan. The leader takes a scan for a complete listing, and
+        # would clear its findings about the branches that are missing here.
         repaired = False
         for start in range(0, len(old), _PAGE_SIZE):
             page = old[start : start + _PAGE_SIZE]
