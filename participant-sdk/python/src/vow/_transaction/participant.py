@@ -121,8 +121,7 @@ class Participant(Attempt):
                 self.response_headers["vow-branches"] = format_branches(self._shared_names())
             except Error as failure:
                 # The caller cannot continue, and would take the handler's response for the final result.
-                if failure.retryable:
-                    return failure
+                return failure
 
         for branch in self._shared:
             if transient := branch.database.connector.as_transient(self.name, error):
