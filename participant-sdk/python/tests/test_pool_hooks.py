@@ -9,7 +9,7 @@ import threading
 import uuid
 
 import pytest
-from conftest import ACCOUNTS
+from conftest import ACCOUNTS, CREDIT
 from sqlalchemy import event, exc, text
 from test_snapshots import TOTAL, run_in
 from test_sqlalchemy import drivers, loop, shop  # noqa: F401
@@ -203,3 +203,27 @@ def test_rejection_leaves_no_wrong_tenant_in_the_cache_of_a_listener(shop, tenan
 
     credit(shop, "west")
     assert first_balances(shop) == [100, 100, 110]
+
+
+@drivers("mysql+pymysql", "mysql+aiomysql")
+def test_listener_that_caches_the_database_in_info_routes_each_statement(shop):
+    shop.enlist(pool_size=1, max_overflow=0)
+    other = f"{shop.name}_other"
+    shop.server.create(other)
+    shop.server.query(other, ACCOUNTS)
+
+    @event.listens_for(shop.engine, "before_cursor_execute")
+    def switch_database(connection, cursor, *_):
+        database = connection.get_execution_options()["database"]
+        if connection.info.get("database") != database:
+            cursor.execute(f"use {database}")
+            connection.info["database"] = database
+
+    def credit_in(database):
+        with shop.engine.execution_options(database=database).begin() as connection:
+            connection.execute(text(CREDIT))
+
+    shop.call(lambda: credit_in(shop.name))
+    shop.run(lambda: credit_in(other))
+    shop.call(lambda: credit_in(shop.name))
+    assert (shop.balances()[0], shop.server.query(other, "select balance from account where id = 1")) == (120, ["110"])

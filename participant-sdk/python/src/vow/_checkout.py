@@ -30,6 +30,7 @@ class Checkout:
     def __init__(self, pool: Any, record: Any, borrower: object) -> None:
         self.borrower = borrower  # the session for which the listeners have really run, if any
         self.has_diverged = False  # the listeners may have cached a setting that the connection lacks
+        self.info: dict[Any, Any] = record.info
         self._pool = pool
         self._record = record
         self._setups = self._rehearse()

@@ -497,18 +497,23 @@ class _Interceptor:
         session.rollback = session.close  # SQLAlchemy also rolls back when it closes; see _withdraw_messages()
         session.cursor = functools.partial(self._client_side_cursor, session)
 
+        checkout = _checkouts.get(id(session.dbapi_connection))
+        if checkout is None:  # the transaction has ended, so the session's statements fail
+            return connection
+
+        # A listener may note the connection's state in `info`, such as the database of its last USE. With a dictionary
+        # for each session, that note would be stale, and later statements would reach the wrong database.
+        connection.info = checkout.info  # type: ignore[misc]
+
         try:
-            self._check_setup(session, caller)
+            self._check_setup(session, checkout, caller)
         except BaseException:
             connection.close()
             raise
         return connection
 
-    def _check_setup(self, session: Session | SnapshotSession, caller: object) -> None:
+    def _check_setup(self, session: Session | SnapshotSession, checkout: Checkout, caller: object) -> None:
         """Rejects a session for which the pool's listeners would configure the shared connection differently."""
-        checkout = _checkouts.get(id(session.dbapi_connection))
-        if checkout is None:  # the transaction has ended, so the session's statements fail
-            return
         if checkout.borrower is caller or not checkout.has_listeners:
             return
 
