@@ -128,6 +128,14 @@ class BackendTest(TransactionTestCase):
         connection.close()  # drops a write that has not been committed
         self.assertEqual(balances(), [100, 101])
 
+    def test_switch_to_another_database_prevents_the_commit(self):
+        with self.assertRaisesRegex(vow.Misuse, "NAME"), client.transaction():
+            add(1, 10)
+            with mock.patch.dict(connection.settings_dict, NAME="tenant"), contextlib.suppress(vow.Misuse):
+                connection.close()
+                add(2, 10)
+        self.assertEqual(balances(), [100, 100])
+
     @override_settings(MIDDLEWARE=["vow.django.middleware.VowMiddleware"], VOW={"TRUSTED": lambda _: True})
     def test_middleware_encloses_atomic_requests(self):
         for post in (self.client.post, async_to_sync(self.async_client.post)):

@@ -28,6 +28,10 @@ from ._tenants import capture_tenants, forget_search_path
 
 _ATOMIC_REMEDY = "end the atomic block first; with ATOMIC_REQUESTS, mark the view with @transaction.non_atomic_requests"
 _ASYNC_MESSAGE = "You cannot call this from an async context - await apublish() or aonce()."
+_ADDRESS_SETTINGS = ("NAME", "HOST", "PORT")
+
+# The address in the settings at the time when each connection was lent, by the connection's id().
+_lent_addresses: dict[int, list[object]] = {}
 
 
 class Creation(BaseDatabaseCreation):  # type: ignore[misc]
@@ -94,15 +98,23 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
 
     def _join(self) -> Session:
         """Returns the wrapper's session of the current transaction."""
-        if self._session and self._session.is_current:
-            return self._session
+        if not (self._session and self._session.is_current):
+            if self._has_begun:
+                database(self.alias).reject_earlier_session()
+            self._session = database(self.alias).session(autocommit=True)
+            self.autocommit = True
+            forget_search_path(self)  # the transaction may have another connection
 
-        if self._has_begun:
-            database(self.alias).reject_earlier_session()
-        self._session = database(self.alias).session(autocommit=True)
-        self.autocommit = True
-        forget_search_path(self)  # the transaction may have another connection
+        # An application can select a tenant by changing the settings and closing the connection. The transaction
+        # keeps its connection, so the statements would reach the database of the earlier tenant.
+        if _lent_addresses.get(id(self._session.dbapi_connection), self._address) != self._address:
+            message = f"the NAME, HOST or PORT of DATABASES['{self.alias}'] has changed in a transaction"
+            reject(misuse(message, "give each database an alias and a VOW_RESOURCE of its own"))
         return self._session
+
+    @property
+    def _address(self) -> list[object]:
+        return [self.settings_dict[name] for name in _ADDRESS_SETTINGS]
 
     @async_unsafe(_ASYNC_MESSAGE)  # type: ignore[untyped-decorator]
     def message_session(self) -> Session:
@@ -133,6 +145,7 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
         self.ensure_connection()
         connection = self._lent = self._own
         self._own = None
+        _lent_addresses[id(connection)] = self._address
         return Loan(connection, functools.partial(self._take_back, connection), self._notes)
 
     def _abandon_loan(self) -> None:
@@ -141,6 +154,8 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
             self._lent = None
 
     def _take_back(self, connection: Any, is_reusable: bool) -> None:
+        del _lent_addresses[id(connection)]
+
         pool = getattr(connection, "_pool", None)  # with OPTIONS["pool"]
         with self._loan_mutex:
             if self._lent is connection:
