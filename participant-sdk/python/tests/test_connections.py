@@ -7,11 +7,14 @@ import ssl
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import pymysql
 import pytest
-from conftest import CREDIT, Bank, balance, databases, fork
+from conftest import ACCOUNTS, CREDIT, Bank, balance, databases, fork
 from processes import free_port, wait_until
+from servers import SERVICE
 
 import vow
+from vow.adapter import Adapter, EnlistedDatabase, Loan
 from vow.mysql import MySQL
 
 
@@ -20,6 +23,32 @@ def test_deadline_ends_a_running_statement(client, database):
     sleep = "sleep" if isinstance(database, MySQL) else "pg_sleep"
     with pytest.raises(vow.RolledBack, match=r"VOW-5006.*cannot continue"), client.transaction(timeout=2):
         database.connection().cursor().execute(f"select {sleep}(20)")
+
+
+def test_connection_that_is_not_restored_is_dead_even_if_its_pool_keeps_it(client, mysql):
+    mysql.create("careless")
+    mysql.query("careless", ACCOUNTS)
+
+    class CarelessPool(Adapter):
+        driver = "pymysql"
+
+        def connect(self):
+            return pymysql.connect(
+                host="127.0.0.1", port=mysql.port, user=SERVICE, database="careless", autocommit=True
+            )
+
+        def borrow(self):
+            return Loan(pooled, give_back=lambda is_reusable: None, notes={})
+
+    pooled = CarelessPool().connect()
+    database = EnlistedDatabase(client, "careless", CarelessPool())
+    with pytest.raises(KeyboardInterrupt), client.transaction():
+        database.session().execute(CREDIT)
+        raise KeyboardInterrupt
+
+    # The connection would still be in the branch, so this write would appear to succeed, and never commit.
+    with pytest.raises(pymysql.OperationalError):
+        pooled.cursor().execute(CREDIT)
 
 
 @databases("mariadb")
