@@ -27,7 +27,13 @@ def ambient_variable(name: str, default: T) -> ContextVar[T]:
 
 @contextlib.contextmanager
 def without_transaction() -> Iterator[None]:
-    """Runs the block outside the transaction or snapshot. Its effects survive a rollback, and repeat in a retry."""
+    """Runs the block outside the transaction or snapshot. Its effects survive a rollback, and repeat in a retry.
+
+    Example::
+
+        with vow.without_transaction(), audit.local() as connection:
+            connection.execute("insert into login_attempt values (%s)", ["ada"])
+    """
     tokens = [variable.set(default) for variable, default in _defaults.items()]
     try:
         yield
@@ -37,7 +43,13 @@ def without_transaction() -> Iterator[None]:
 
 
 class ContextExecutor(concurrent.futures.ThreadPoolExecutor):
-    """A thread pool that runs each function in the transaction or snapshot of the code that submits it."""
+    """A thread pool that runs each function in the transaction or snapshot of the code that submits it.
+
+    Example::
+
+        with client.transaction(), vow.ContextExecutor(4) as threads:
+            responses = list(threads.map(payments.post, ["/charges", "/bonus-points"]))
+    """
 
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> concurrent.futures.Future[T]:
         context = contextvars.copy_context()

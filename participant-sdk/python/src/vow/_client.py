@@ -64,6 +64,10 @@ class Client:
     VOW_CLUSTER_ID and VOW_PROCESS. Durations are seconds. `step_threads` limits the concurrent saga steps of each
     resource. Once the client has had no session for `coordinator_timeout`, new work that needs the coordinator raises
     Unavailable without waiting. The constructor neither connects nor starts a thread; see start().
+
+    Example::
+
+        client = vow.Client("vow-0:7480,vow-1:7480,vow-2:7480")
     """
 
     def __init__(
@@ -158,6 +162,11 @@ class Client:
 
         Call it in each worker process, and not in one that forks the workers. If the caller is on an event loop,
         `async def` steps and sagas run on that loop.
+
+        Example::
+
+            def post_worker_init(worker):  # in gunicorn.conf.py
+                client.start()
         """
         self.loop.adopt_running()
         with self._mutex.get():
@@ -187,11 +196,28 @@ class Client:
         await asyncio.to_thread(self.close, timeout)
 
     def transaction(self, name: str = "transaction", **options: Unpack[Options]) -> Scope:
-        """Returns a context manager, for `with` or `async with`, that makes one attempt."""
+        """Returns a context manager, for `with` or `async with`, that makes one attempt.
+
+        Example::
+
+            with client.transaction("transfer", timeout=10):
+                east.connection().execute("update account set balance = balance - 30 where id = 1")
+                west.connection().execute("update account set balance = balance + 30 where id = 1")
+        """
         return single_attempt(self._runtime, name, options)
 
     def run(self, function: Callable[[Transaction], T], name: str | None = None, **options: Unpack[Options]) -> T:
-        """Calls the function in a transaction, commits, and returns its result. Retries after transient failures."""
+        """Calls the function in a transaction, commits, and returns its result. Retries after transient failures.
+
+        Example::
+
+            def transfer(transaction: vow.Transaction) -> str:
+                east.connection().execute("update account set balance = balance - 30 where id = 1")
+                west.connection().execute("update account set balance = balance + 30 where id = 1")
+                return transaction.xid
+
+            xid = client.run(transfer, max_attempts=5)
+        """
         title = name or str(getattr(function, "__name__", "transaction"))
         with Attempts(self._runtime, title, options, self._first_attempt) as attempts:
             while True:
@@ -214,6 +240,13 @@ class Client:
 
         The function joins a running transaction. If there is none, the mode "required" begins one, "supports" runs
         the function without one, and "mandatory" raises Misuse.
+
+        Example::
+
+            @client.transactional(timeout=10)
+            def place_order(item):
+                orders.connection().execute("insert into purchase values (%s)", [item])
+                payments.post("/charges", json={"item": item})
         """
         check_mode(mode)
         if function is None:
@@ -245,7 +278,14 @@ class Client:
         return wrapper
 
     def serve(self, name: str, headers: Mapping[str, str], *, share: bool = False) -> Scope:
-        """Returns a context manager that joins a caller's transaction. Respond with `response_headers` after it."""
+        """Returns a context manager that joins a caller's transaction. Respond with `response_headers` after it.
+
+        Example::
+
+            with client.serve("charge", request_headers) as transaction:
+                orders.connection().execute("update account set balance = balance - 30 where id = 1")
+            response_headers = transaction.response_headers
+        """
         return serve(self._runtime, name, headers, share)
 
     def snapshot(
@@ -256,13 +296,27 @@ class Client:
         The block sees all or none of each transaction's xa branches. Its results are valid only if it ends without an
         error. Opening the snapshot pauses the commits on these databases for at most `pause_limit` (up to 1.5), and
         raises Unavailable after `timeout`, or in an outage. `allow_unknown` accepts a name that no running service has.
+
+        Example::
+
+            readers = [vow.postgres.Reader(name, f"dbname={name}") for name in ("east", "west")]
+            with client.snapshot(*readers) as snapshot:
+                sums = [snapshot.connection(reader).execute(SUM_OF_BALANCES).fetchone() for reader in readers]
         """
         return SnapshotScope(
             lambda: self._runtime.coordinator, self.loop, in_transaction, readers, timeout, pause_limit, allow_unknown
         )
 
     def wait_for_outcome(self, xid: str, timeout: float = 60) -> Outcome:
-        """Returns "committed" or "rolled_back", or raises OutcomeUnknown."""
+        """Returns "committed" or "rolled_back", or raises OutcomeUnknown.
+
+        Example::
+
+            try:
+                place_order("lamp")
+            except vow.OutcomeUnknown as error:
+                is_placed = client.wait_for_outcome(error.xid) == "committed"
+        """
         until = time.monotonic() + timeout
         while True:
             path = f"/v1/transactions/{Xid.parse(xid)}/outcome"
@@ -284,6 +338,12 @@ class Client:
         """Registers `function(input)` as the saga step "service/action". Without a database, it must be idempotent.
 
         The function and its compensation may be defined with `async def`.
+
+        Example::
+
+            @client.step("mail/confirm")
+            def confirm(order):
+                mailer.send(order["address"], deduplication_id=vow.idempotency_key())
         """
 
         def register(function: F) -> F:
@@ -297,6 +357,13 @@ class Client:
 
         Raising Refused aborts the saga. After any other exception, `vow status` reports the saga, and the function runs
         again. A function that is defined with `async def` receives an AsyncSaga.
+
+        Example::
+
+            @client.saga("book-trip")
+            def book_trip(saga: vow.Saga, trip):
+                booking = saga.step("book", "trips/book", trip)
+                saga.step("pay", "trips/pay", booking["price_cents"], pivot=True)
         """
         if not re.fullmatch("[A-Za-z0-9_-]{1,64}", name):
             raise misuse(f"invalid saga name {name!r}", "use 1 to 64 letters, digits, '-' and '_'")
@@ -319,6 +386,10 @@ class Client:
         """Starts a saga by name or from a definition, and returns its ID. A repeated `key` returns the first saga.
 
         In a transaction, the saga starts if and only if that commits, and cannot have a key.
+
+        Example::
+
+            saga_id = client.start_saga("book-trip", {"city": "Oslo"}, key="trip-17")
         """
         reject_in_local("a saga")
         attempt = CURRENT.get()
@@ -336,6 +407,10 @@ class Client:
 
         Returns "accepted", "duplicate", "timed_out" or "saga_finished". Raises Misuse in a transaction, because a
         rollback would not withdraw the signal.
+
+        Example::
+
+            client.signal_saga("book-trip", "approval", {"approved": True}, key="trip-17")
         """
         if in_transaction():
             message = "cannot signal a saga inside a transaction: it would take effect even after a rollback"
@@ -345,7 +420,14 @@ class Client:
         return _sagas.signal(self._runtime.coordinator, saga, signal, body, key)
 
     def wait_for_saga(self, saga: str, timeout: float = 60) -> SagaStatus:
-        """Returns the status when the saga has finished, or after the timeout."""
+        """Returns the status when the saga has finished, or after the timeout.
+
+        Example::
+
+            status = client.wait_for_saga(client.start_saga("book-trip", {"city": "Oslo"}))
+            if status.state == "compensated":
+                print(status.reason)
+        """
         if self.loop.is_current:
             message = "wait_for_saga() would block the event loop on which the saga's steps run"
             raise misuse(message, "use `await asyncio.to_thread(client.wait_for_saga, saga_id)`")
@@ -357,13 +439,26 @@ class Client:
         """Acquires a named lock. Raises LockTimeout, Deadlock or Unavailable.
 
         In a transaction or local transaction, a release before the commit prevents that, unless a fence has preceded.
+
+        Example::
+
+            with client.lock("invoices", timeout=30) as lock, orders.local() as connection:
+                orders.fence(lock)
+                connection.execute("update invoice set state = 'sent' where state = 'due'")
         """
         lock = cast(Lock, self._runtime.locks.acquire(name, timeout, shared, queue=True, on_lost=on_lost))
         watch_release(lock)
         return lock
 
     def try_lock(self, name: str, *, shared: bool = False, on_lost: Callable[[], object] | None = None) -> Lock | None:
-        """Acquires a named lock if it is free, and otherwise returns None."""
+        """Acquires a named lock if it is free, and otherwise returns None.
+
+        Example::
+
+            if lock := client.try_lock("nightly-report"):
+                with lock:
+                    send_report()
+        """
         lock = self._runtime.locks.acquire(name, _TRY_LOCK_TIMEOUT, shared, queue=False, on_lost=on_lost)
         if lock:
             watch_release(lock)

@@ -50,13 +50,25 @@ class Database(Generic[C]):
         self._resource.close()
 
     def local(self) -> LocalScope[C]:
-        """Runs a `with` or `async with` block in an ordinary transaction, which does not involve the coordinator."""
+        """Runs a `with` or `async with` block in an ordinary transaction, which does not involve the coordinator.
+
+        Example::
+
+            with orders.local() as connection:
+                connection.execute("delete from cart where owner = %s", ["ada"])
+        """
         return LocalScope(self._resource, self._client.loop)
 
     def fence(self, lock: Lock | tuple[str, int]) -> None:
         """Raises LockLost if a later holder of the lock has written, and otherwise blocks it until the commit.
 
         `lock` may also be a name and a token from another process. Call this method before the first read.
+
+        Example::
+
+            with client.lock("invoices") as lock, client.transaction():
+                orders.fence(lock)
+                orders.connection().execute("update invoice set state = 'sent' where state = 'due'")
         """
         if lock is None:
             with essential():
@@ -99,6 +111,18 @@ class Database(Generic[C]):
         Each callback receives the JSON payload, and takes effect once. Changes of `try_` to the payload reach the
         other callbacks, and its result is returned to the caller. If `try_` is defined with `async def`, so is the
         returned function.
+
+        Example::
+
+            def hold(connection, quantity):
+                connection.execute("update stock set available = available - %s", [quantity])
+
+            def release(connection, quantity):
+                connection.execute("update stock set available = available + %s", [quantity])
+
+            reserve = orders.tcc("reserve", hold, cancel=release)
+            with client.transaction():
+                reserve(2)
         """
         resource = self._resource
         action = Action(resource, self._client.loop, checked_name("action", name), try_, confirm, cancel)
@@ -116,6 +140,16 @@ class Database(Generic[C]):
         """Registers `function(input)` as the saga step "<resource>/<name>", which takes effect once.
 
         The function returns its JSON output, or raises Refused. `compensate` also receives that output.
+
+        Example::
+
+            def cancel_booking(connection, trip, booking):
+                connection.execute("delete from booking where id = %s", [booking["id"]])
+
+            @orders.step("book", compensate=cancel_booking)
+            def book(connection, trip):
+                row = connection.execute("insert into booking (city) values (%s) returning id", [trip["city"]])
+                return {"id": row.fetchone()[0]}
         """
 
         def register(function: F) -> F:
@@ -141,6 +175,11 @@ class DriverDatabase(Database[C]):
 
         In a local transaction or a callback of this database, returns the connection of that instead. The connection
         and its cursors raise Misuse after their transaction has ended.
+
+        Example::
+
+            with client.transaction():
+                orders.connection().execute("insert into purchase values (%s)", ["lamp"])
         """
         return current_work(self._resource).handle
 
@@ -152,6 +191,12 @@ class DriverDatabase(Database[C]):
         The relay delivers the message if and only if that work commits. For the messages of a key to be in commit
         order, publish after the write that they describe, or pass `lock_key`, which makes the publishers of a topic
         and key wait for each other's commit. Any failure prevents the commit.
+
+        Example::
+
+            with orders.local() as connection:
+                connection.execute("update purchase set state = 'paid' where id = 17")
+                orders.publish("order-paid", 17, json.dumps({"price_cents": 4900}))
         """
         with essential():
             require_transaction(self._resource, "publish()")
@@ -163,6 +208,12 @@ class DriverDatabase(Database[C]):
 
         Call this method in the transaction of the message's effect, and acknowledge the message only after the commit,
         even if it is a duplicate. The record stays for 14 days. Any failure prevents the commit.
+
+        Example::
+
+            with orders.local() as connection:
+                if orders.once("invoicer", request_headers["ce-id"]):
+                    connection.execute("insert into invoice (purchase) values (17)")
         """
         with essential():
             require_transaction(self._resource, "once()")

@@ -73,7 +73,15 @@ class Deadlock(Error):
 
 
 class Refused(Exception):
-    """A business reason for which a saga's step or function declines its work. The saga aborts."""
+    """A business reason for which a saga's step or function declines its work. The saga aborts.
+
+    Example::
+
+        @client.step("cards/check")
+        def check(order):
+            if order["price_cents"] > 50_000:
+                raise vow.Refused("payment limit exceeded")
+    """
 
 
 class Failures:

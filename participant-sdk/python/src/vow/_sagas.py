@@ -188,12 +188,22 @@ class Saga:
         pivot: bool = False,
         **members: object,
     ) -> Any:
-        """Executes a step and returns its output. The arguments are the members of a step in a saga definition."""
+        """Executes a step and returns its output. The arguments are the members of a step in a saga definition.
+
+        Example::
+
+            booking = saga.step("book", "trips/book", {"city": "Oslo"})
+        """
         action = _present(call=call, http=_in_order(http), input=input, compensate=_in_order(compensate))
         return self._take({"name": name, **action, **_present(pivot=pivot or None, **members)})
 
     def record(self, name: str, compute: Callable[[], object]) -> Any:
-        """Returns the same value in every run. Use it for the time, a random number or any other changing input."""
+        """Returns the same value in every run. Use it for the time, a random number or any other changing input.
+
+        Example::
+
+            voucher = saga.record("voucher", lambda: secrets.token_hex(8))
+        """
         # The coordinator ignores the value of a step that it already has.
         value = None
         if self._position >= self._recorded and not self._ended:
@@ -219,7 +229,13 @@ class Saga:
         self._take({"name": name, "sleep": {"until": text.replace("+00:00", "Z")}})
 
     def wait_for(self, signal: str, timeout: float | timedelta | None = None, default: object = _UNSET) -> Any:
-        """Returns the body of a signal. After the timeout, returns `default`, or aborts the saga if there is none."""
+        """Returns the body of a signal. After the timeout, returns `default`, or aborts the saga if there is none.
+
+        Example::
+
+            if not saga.wait_for("approval", timeout=3600, default=False):
+                raise vow.Refused("the trip was not approved")
+        """
         if signal in self._received:
             message = f"the saga has already received the signal '{signal}', and only the first signal of a name counts"
             raise misuse(message, "give each signal a name of its own")

@@ -33,7 +33,14 @@ _RUNNING: ContextVar[_Running] = ContextVar("vow.step")
 
 
 def idempotency_key() -> str:
-    """Returns a string that is the same in all attempts of the running saga step and of its compensation."""
+    """Returns a string that is the same in all attempts of the running saga step and of its compensation.
+
+    Example::
+
+        @client.step("cards/charge")
+        def charge(order):
+            card_provider.charge(order["price_cents"], idempotency_key=vow.idempotency_key())
+    """
     if running := _RUNNING.get(None):
         return running.key
     raise misuse("no saga step is running", "call idempotency_key() in a step or a compensation")

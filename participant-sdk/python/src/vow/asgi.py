@@ -22,6 +22,11 @@ class VowMiddleware(Middleware[Application]):
     `trusted` returns True for the requests that may carry a transaction. `mode` and `options` are the defaults for
     vow.route(). In a transaction, a response of up to `max_body` bytes is buffered until the vote or the commit, and
     background tasks run only after the commit. The middleware also starts and closes the client with the server.
+
+    Example::
+
+        trusted = vow.trust_header("X-Service-Token", os.environ["SERVICE_TOKEN"])
+        app.add_middleware(vow.asgi.VowMiddleware, client=client, trusted=trusted)
     """
 
     _routes: RouteTable | None = None

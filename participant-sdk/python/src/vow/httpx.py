@@ -20,6 +20,10 @@ class Transport(BaseTransport[httpx.BaseTransport], httpx.BaseTransport):
 
     `factory` creates the transports that send the requests, for example with TLS settings. They must not repeat a
     request that they have sent, because a registered transaction could commit both executions.
+
+    Example::
+
+        payments = httpx.Client(base_url="http://payments", transport=vow.httpx.Transport(["payments"]))
     """
 
     _library = httpx

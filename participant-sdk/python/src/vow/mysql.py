@@ -76,6 +76,10 @@ class MySQL(DriverDatabase[Connection]):
 
     Behind a proxy, set `phase_two_connect` to the URL of the server. Phase two and recovery use it, with the keyword
     arguments that are no part of an address.
+
+    Example::
+
+        stock = vow.mysql.MySQL(client, "stock", "mysql://shop@db/stock", password=os.environ["DB_PASSWORD"])
     """
 
     def __init__(

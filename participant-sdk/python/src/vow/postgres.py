@@ -41,6 +41,10 @@ class Postgres(DriverDatabase[Connection]):
 
     Behind a pooler, set `phase_two_connect` to the connection string of the server, or of a separate pool, with the
     same database and role. Phase two and recovery use it, with the keyword arguments that are no part of an address.
+
+    Example::
+
+        orders = vow.postgres.Postgres(client, "orders", "host=db dbname=orders", max_connections=8)
     """
 
     def __init__(

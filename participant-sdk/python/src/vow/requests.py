@@ -23,6 +23,12 @@ class Session(requests.Session):
     session changes nothing, or fails in the mode "mandatory". All calls of a transaction to a sticky host use one
     connection, of a copy of the mounted adapter. `seata_hosts` run Seata's client, and need a registered transaction,
     in which an adapter's `max_retries` does not apply.
+
+    Example::
+
+        session = vow.requests.Session(["payments"])
+        with client.transaction():
+            session.post("http://payments/charges", json={"item": "lamp"})
     """
 
     def __init__(

@@ -91,6 +91,13 @@ def enlist(
     Other work is unchanged. All processes that use the database must give it the same name. This function does not
     connect. EnlistedDatabase describes the options. `phase_two_connect` is a second engine with the same driver, of
     which Vow uses only the way to connect.
+
+    Example::
+
+        orders = vow.sqlalchemy.enlist(client, "orders", engine)
+        with client.transaction(), Session(engine) as session:
+            session.add(Order(item="lamp"))
+            session.commit()  # takes effect when the transaction commits
     """
     engine = _undeclared(engine)
     if name in client.registry.databases:
@@ -127,7 +134,12 @@ def enlist(
 
 
 def exempt(engine: Engine | AsyncEngine) -> None:
-    """Lets the engine run statements in transactions and snapshots. They commit alone, and again in each retry."""
+    """Lets the engine run statements in transactions and snapshots. They commit alone, and again in each retry.
+
+    Example::
+
+        vow.sqlalchemy.exempt(create_engine("postgresql+psycopg:///analytics"))
+    """
     _declared[_undeclared(engine).dialect] = None
 
 
@@ -136,6 +148,11 @@ class Reader(AdapterReader):
 
     `names` are all resource names under which services write to the database. The engine need not be enlisted. Each
     snapshot takes one connection from its pool.
+
+    Example::
+
+        with client.snapshot(vow.sqlalchemy.Reader("orders", engine)), Session(engine) as session:
+            orders = session.query(Order).all()
     """
 
     def __init__(self, names: Names, engine: Engine | AsyncEngine) -> None:
@@ -187,6 +204,13 @@ class EnlistedEngine(EnlistedDatabase):
         The relay delivers the message if and only if both the session and the transaction commit. `session` may also be
         a connection. If it is asynchronous, await the result. `lock_key` makes the publishers of a topic and key wait
         for each other's commit.
+
+        Example::
+
+            orders = vow.sqlalchemy.enlist(client, "orders", engine)
+            with orders.local(), Session(engine) as session, session.begin():
+                session.add(Order(id=17, item="lamp"))
+                orders.publish("order-placed", 17, json.dumps({"item": "lamp"}), session=session)
         """
 
         def publish(writer: orm.Session | Connection) -> str:
@@ -207,6 +231,13 @@ class EnlistedEngine(EnlistedDatabase):
 
         Write the message's effect with the same session, and acknowledge the message only after the transaction or
         local() has committed. `session` may also be a connection. If it is asynchronous, await the result.
+
+        Example::
+
+            billing = vow.sqlalchemy.enlist(client, "billing", engine)
+            with billing.local(), Session(engine) as session, session.begin():
+                if billing.once("invoicer", request_headers["ce-id"], session=session):
+                    session.add(Invoice(order_id=17))
         """
         return self._call("once()", session, lambda writer: self._session_of("once()", writer).once(consumer, id))
 

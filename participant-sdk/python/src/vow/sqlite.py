@@ -188,7 +188,12 @@ class _Link(Link[sqlite3.Connection]):
 
 
 class SQLite(DriverDatabase[sqlite3.Connection]):
-    """A SQLite file, which is switched to WAL mode. Create one object for each file. Durations are seconds."""
+    """A SQLite file, which is switched to WAL mode. Create one object for each file. Durations are seconds.
+
+    Example::
+
+        ledger = vow.sqlite.SQLite(client, "ledger", "/var/lib/shop/ledger.db")
+    """
 
     def __init__(
         self,

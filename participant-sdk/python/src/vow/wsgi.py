@@ -26,6 +26,11 @@ class VowMiddleware(Middleware[Application]):
 
     `trusted` returns True for the requests that may carry a transaction. `mode` and `options` are the defaults for
     vow.route(). In a transaction, a response of up to `max_body` bytes is buffered until the vote or the commit.
+
+    Example::
+
+        trusted = vow.trust_header("X-Service-Token", os.environ["SERVICE_TOKEN"])
+        app.wsgi_app = vow.wsgi.VowMiddleware(app.wsgi_app, client, trusted=trusted)
     """
 
     def __call__(self, environ: Environ, start_response: Callable[..., Any]) -> Iterable[bytes]:

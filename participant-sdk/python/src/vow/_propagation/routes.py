@@ -35,7 +35,12 @@ class Request:
 
 
 def trust_header(name: str, secret: str) -> Callable[[Request], bool]:
-    """Returns a predicate for the middleware's `trusted`, which accepts the requests that have this header value."""
+    """Returns a predicate for the middleware's `trusted`, which accepts the requests that have this header value.
+
+    Example::
+
+        trusted = vow.trust_header("X-Service-Token", os.environ["SERVICE_TOKEN"])
+    """
     if not secret:
         raise misuse(f"the secret for the header {name} is empty", "use a random string that only your services know")
     return lambda request: hmac.compare_digest(request.headers.get(name.lower(), "").encode(), secret.encode())
@@ -66,6 +71,14 @@ def route(mode: Mode | None = None, **options: Unpack[RouteOptions]) -> Callable
     """Decorates an endpoint of FastAPI, Starlette, Flask or Django, to override the middleware's mode and options.
 
     The middleware applies them to the whole request, including dependencies and the middleware inside it.
+
+    Example::
+
+        @app.post("/orders")
+        @vow.route("required", max_attempts=5)
+        def place_order(item: str):
+            orders.connection().execute("insert into purchase values (%s)", [item])
+            payments.post("/charges", json={"item": item})
     """
     global _is_any_declared
     _is_any_declared = True

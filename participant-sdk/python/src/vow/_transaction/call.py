@@ -22,6 +22,11 @@ def expect(*statuses: int) -> Iterator[None]:
     """Makes the calls in the block return a response with one of these 4xx statuses, instead of raising ServiceError.
 
     The transaction can then commit without the work of that request.
+
+    Example::
+
+        with vow.expect(404):
+            has_voucher = payments.get("/vouchers/17").status_code == 200
     """
     if not all(400 <= status < 500 for status in statuses):
         raise misuse(f"cannot expect the statuses {statuses}", "list only statuses from 400 to 499")
@@ -38,6 +43,11 @@ def seata_calls() -> Iterator[None]:
     """Marks the calls in the block as calls to Seata services, like those to a transport's `seata_hosts`.
 
     Such a call needs a registered transaction. Any 2xx completes it, and no other status does.
+
+    Example::
+
+        with client.transaction(registered=True), vow.seata_calls():
+            payments.post("/charges", json={"item": "lamp"})
     """
     token = SEATA.set(True)
     try:

@@ -15,7 +15,12 @@ from .interface import Transaction
 
 
 def current() -> Transaction:
-    """Returns the transaction of the calling thread or task. Raises Misuse if there is none."""
+    """Returns the transaction of the calling thread or task. Raises Misuse if there is none.
+
+    Example::
+
+        print(f"{vow.current().xid} has {vow.current().time_left:.0f} s left")
+    """
     return current_attempt()
 
 
@@ -30,7 +35,12 @@ def current_attempt() -> Attempt:
 
 
 def in_transaction() -> bool:
-    """Returns true in a transaction, in local(), and in a step or TCC callback of a database."""
+    """Returns true in a transaction, in local(), and in a step or TCC callback of a database.
+
+    Example::
+
+        bind = engine if vow.in_transaction() else replica_engine
+    """
     return CURRENT.get() is not None or bool(LOCAL.get())
 
 
@@ -38,6 +48,12 @@ def after_commit(callback: Callable[[], object]) -> None:
     """Runs the callback after the current transaction has committed, or immediately if there is none.
 
     In local() or a saga step of a database, it waits for that commit. Transaction.after_commit() has the details.
+
+    Example::
+
+        with client.transaction():
+            orders.connection().execute("insert into purchase values (%s)", ["lamp"])
+            vow.after_commit(lambda: send_confirmation("ada"))
     """
     if attempt := CURRENT.get():
         attempt.after_commit(callback)

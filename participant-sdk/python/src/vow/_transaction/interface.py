@@ -44,6 +44,12 @@ class Transaction(ABC):
         """Begins a request to another service, for protocols that have no ready-made helper. Errors name `target`.
 
         `seata` marks a service that runs Seata's client, and needs a registered transaction.
+
+        Example::
+
+            call = vow.current().call("payments")
+            response = rpc_client.send("charge", headers=call.headers)
+            call.complete(response.headers, response.status, response.body)
         """
 
     @abstractmethod

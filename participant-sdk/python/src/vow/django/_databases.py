@@ -36,7 +36,15 @@ _databases: dict[str, DjangoDatabase] = {}
 
 
 def client() -> Client:
-    """Returns the client that settings.VOW["CLIENT"] names, or else a default one. It serves the enlisted databases."""
+    """Returns the client that settings.VOW["CLIENT"] names, or else a default one. It serves the enlisted databases.
+
+    Example::
+
+        @vow.django.client().transactional
+        def place_order(item):
+            Order.objects.create(item=item)
+            payments.post("/charges", json={"item": item})
+    """
     global _client
     if _client:
         return _client
@@ -57,7 +65,15 @@ def client() -> Client:
 
 
 def database(alias: str = DEFAULT_DB_ALIAS) -> DjangoDatabase:
-    """Returns the enlisted database, for messages, saga steps, TCC actions and fences."""
+    """Returns the enlisted database, for messages, saga steps, TCC actions and fences.
+
+    Example::
+
+        orders = vow.django.database()
+        with orders.local():
+            order = Order.objects.create(item="lamp")
+            orders.publish("order-placed", order.id, json.dumps({"item": "lamp"}))
+    """
     client()
     if alias not in _databases:
         raise ImproperlyConfigured(f"set DATABASES['{alias}']['ENGINE'] to vow.django.postgresql or vow.django.mysql")

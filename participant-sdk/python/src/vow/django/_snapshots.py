@@ -23,6 +23,11 @@ class Reader(AdapterReader):
     """A database of Django's settings, for Client.snapshot(). Inside the block, its queries read the snapshot.
 
     `names` are all resource names under which services write to the database. Each snapshot opens a connection.
+
+    Example::
+
+        with client.snapshot(vow.django.Reader("orders"), vow.django.Reader("billing", alias="billing")):
+            unbilled = Order.objects.count() - Invoice.objects.using("billing").count()
     """
 
     def __init__(self, names: Names, alias: str = DEFAULT_DB_ALIAS) -> None:

@@ -75,6 +75,11 @@ class Cluster:
 
         With `check_rollback`, the first attempt of each transaction that may be retried is rolled back. The test fails
         if that attempt has changed a table of the client's databases, other than those in `ignore`.
+
+        Example::
+
+            with vow.testing.Cluster() as cluster, cluster.connect(client, check_rollback=True):
+                place_order("lamp")
         """
         client.close()
         original = client.settings

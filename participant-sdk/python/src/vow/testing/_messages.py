@@ -10,7 +10,13 @@ from .._messages import Message
 
 
 def take_messages(database: Database[Any]) -> list[Message]:
-    """Removes the committed messages from the database's outbox, and returns them in order. No relay may be running."""
+    """Removes the committed messages from the database's outbox, and returns them in order. No relay may be running.
+
+    Example::
+
+        [message] = vow.testing.take_messages(orders)
+        assert message.topic == "order-placed"
+    """
     resource = database._resource
     resource.open()
     table = resource.tables.look_up("vow_outbox")
