@@ -1,5 +1,6 @@
 """The resources that `vow status` remembers across a restart of the leader."""
-import time
+import signal
+import struct
 
 from conformance.branches import Branch
 from conformance.containment.agent_test import start_agent
@@ -10,19 +11,21 @@ from conformance.program import Database, inherited_environment
 from conformance.sdks import CPP, PYTHON
 from processes import wait_until
 
-# The leader replicates that it has forgotten a resource within about a second, and no request shows when it has.
-REPLICATION_SECONDS = 2
+REMEMBERED_RESOURCES = 15  # a ChunkKind of thrift/records.thrift
 
-# Exits normally after one transaction, without closing its client.
+# Runs one transaction. After SIGUSR1, it exits normally, without closing its client.
 SCRIPT = """
+import signal
 import sys
 
 import vow
 from vow.postgres import Postgres
 
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
 client = vow.Client()
 database = Postgres(client, "script", sys.argv[1])
 client.run(lambda _: database.connection().execute("UPDATE account SET reserved = 0"), "script")
+signal.sigwait([signal.SIGUSR1])
 """
 
 # Closes its client while a transaction has a TCC branch that has not voted.
@@ -66,6 +69,25 @@ def restart_leader(bank):
     leader.process.kill()
     leader.process.start()
     bank.cluster.leader()
+
+
+def snapshot_chunks(snapshot):
+    """Yields the content of each chunk. docs/internals/formats/raft-snapshot.md has the layout."""
+    [configuration_length] = struct.unpack_from("<I", snapshot, 32)
+    position = 36 + configuration_length + 8
+
+    while snapshot[position] == 1:
+        [length] = struct.unpack_from("<I", snapshot, position + 1)
+        yield snapshot[position + 5:position + 5 + length]
+        position += 5 + length + 8
+
+
+def is_replicated(bank, resource):
+    """Returns true if the next leader would remember the resource. Only a backup shows the replicated records."""
+    backup = bank.sandbox.directory() / "backup"
+    bank.cluster.vow("backup", "save", backup)
+    chunks = snapshot_chunks(backup.read_bytes())
+    return any(chunk[0] == REMEMBERED_RESOURCES and resource.encode() in chunk for chunk in chunks)
 
 
 def abandoned_resources(bank):
@@ -129,14 +151,14 @@ class NotAbandonedPython(ContainmentTest):
 
         self.on_servers(scenario, ["postgres"])
 
-    def run_script(self, bank, script):
+    def start_script(self, bank, script):
         database = Database(servers().database("postgres"))
         environment = inherited_environment() | {"VOW_ENDPOINTS": bank.cluster.addresses(self.sdk.listener)}
-        bank.sandbox.run("script", [self.sdk.command[0], "-c", script, database.url], environment=environment)
+        return bank.sandbox.spawn("script", [self.sdk.command[0], "-c", script, database.url], environment=environment)
 
     def test_close_during_a_transaction_is_a_finding(self):
         def scenario(bank, _):
-            self.run_script(bank, HASTY_SCRIPT)
+            self.assertEqual(self.start_script(bank, HASTY_SCRIPT).wait(), 0)
             wait_until("the resource is abandoned", lambda: "hasty" in resources_with(bank, "resource_abandoned"),
                        interval=0.5)
 
@@ -144,8 +166,14 @@ class NotAbandonedPython(ContainmentTest):
 
     def test_normal_exit_leaves_no_finding(self):
         def scenario(bank, witness):
-            self.run_script(bank, SCRIPT)
-            time.sleep(REPLICATION_SECONDS)
+            script = self.start_script(bank, SCRIPT)
+            wait_until("the resource is remembered", lambda: is_replicated(bank, "script"), interval=0.3)
+            script.signal(signal.SIGUSR1)
+            self.assertEqual(script.wait(), 0)
+
+            # After the session's close, one sweep of the leader releases the resource, and the next one proposes to
+            # forget it. A leader that is killed in between leaves a record, which its successor reports as abandoned.
+            wait_until("the resource is forgotten", lambda: not is_replicated(bank, "script"), interval=0.3)
             self.assert_only_witness_is_abandoned(bank, witness)
 
         self.on_servers(scenario, ["postgres"])
