@@ -60,7 +60,7 @@ install_newest_node_libraries() {
 
   info "installing the newest Node.js libraries"
   rm -rf "$libraries_dir/sdk" && mkdir -p "$libraries_dir/sdk"
-  tar -c -C participant-sdk --exclude node_modules typescript vectors.json | tar -x -C "$libraries_dir/sdk"
+  tar -c -C participant-sdk --exclude node_modules typescript vectors.json sql_corpus.json | tar -x -C "$libraries_dir/sdk"
   run_logged "npm install" "$sdk.log" npm --prefix "$sdk" install --save-dev "${packages[@]/%/@latest}" &&
     run_logged "building the TypeScript SDK" "$sdk.log" npm --prefix "$sdk" run build
 }

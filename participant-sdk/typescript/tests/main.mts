@@ -4,4 +4,5 @@ import "./frameworks.mjs";
 import "./libraries.mjs";
 import "./mistakes.mjs";
 import "./process.mjs";
+import "./statements.mjs";
 import "./vectors.mjs";

@@ -10,7 +10,6 @@ const load = createRequire(`${process.cwd()}/dist/`);
 const names = load("./wire/names.js");
 const { parseEndpoints } = load("./wire/transport.js");
 const { encodeMessage } = load("./messages.js");
-const { classify } = load("./database/statements.js");
 
 const vectors: Record<string, any[]> = JSON.parse(readFileSync("../vectors.json", "utf8"));
 
@@ -62,30 +61,4 @@ describe("vectors", () => {
   forEach("invalid_messages", ({ topic, key, headers }) => {
     assert.throws(() => encodeMessage({ topic, key, headers, payload: "" }), /invalid message/);
   });
-});
-
-test("statements are classified by their code, and not by literals or comments", () => {
-  const kinds = {
-    "/* trace */ BEGIN TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY;": "begin",
-    "start transaction with consistent snapshot, read write": "begin",
-    "set transaction isolation level read committed": "set_modes",
-    "END ; ": "commit",
-    'ROLLBACK TO SAVEPOINT "a"': "rollback_to",
-    "select 'update; commit', e'\\'; commit', $a$; commit$a$ -- for update": "read",
-    "select case when a then 1 end from item for update": "lock",
-    "with gone as (delete from item returning *) select * from gone": "other",
-    "insert into item values ('begin', 1)": "write",
-  };
-  for (const [sql, kind] of Object.entries(kinds)) {
-    assert.equal(classify(sql, "postgres", "orders").kind, kind, sql);
-  }
-
-  for (const sql of [
-    "commit and chain",
-    "begin; delete from item; commit",
-    "select 'a\\''; commit",
-    "select 1--1; commit",
-  ]) {
-    assert.throws(() => classify(sql, "mysql", "stock"), /VOW-5004/, sql);
-  }
 });

@@ -73,7 +73,8 @@ class TypescriptSdk(unittest.TestCase):
     def test_oldest_prisma(self):
         copy = self.sandbox.directory() / "typescript"
         shutil.copytree(SOURCES, copy, ignore=shutil.ignore_patterns("node_modules", "build", "client"))
-        shutil.copy(SOURCES.parent / "vectors.json", copy.parent)
+        for name in ("vectors.json", "sql_corpus.json"):
+            shutil.copy(SOURCES.parent / name, copy.parent)
         packages = ("prisma", "@prisma/client", "@prisma/adapter-pg")
         self.npm(copy, "install", "--save-dev", *(f"{name}@{OLDEST_PRISMA}" for name in packages))
 

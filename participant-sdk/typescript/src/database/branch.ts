@@ -3,7 +3,8 @@ import { outside } from "../context.js";
 import { VowError } from "../errors.js";
 import { type Deadline, ignore, Queue, settlesWithin } from "../time.js";
 import { clusterOf, deadlineOf, newPreparation, type Preparation, preparedName } from "../wire/names.js";
-import { type Dialect, isStricter, type Isolation } from "./statements.js";
+import { isStricter, type Isolation } from "./statements.js";
+import type { Dialect } from "./tokens.js";
 
 export const LOCK_TIMEOUT_MS = 2000;
 

@@ -1,6 +1,7 @@
 import { errors } from "../catalog.js";
 import { describe, type VowError } from "../errors.js";
 import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.js";
+import { hasNowait } from "./statements.js";
 
 /** Fails if the application has swallowed an error, or has ended the transaction. */
 const NONCE = "pg_catalog.current_setting('vow.nonce')::bigint";
@@ -79,7 +80,7 @@ export class PostgresBranch extends Branch {
     }
 
     const isLockTimeout = state === LOCK_NOT_AVAILABLE;
-    if (TRANSIENT.test(state) && !(isLockTimeout && /\bnowait\b/i.test(sql))) {
+    if (TRANSIENT.test(state) && !(isLockTimeout && hasNowait(sql))) {
       this.owner.onTransientError(error, isLockTimeout);
     }
   }

@@ -1,12 +1,12 @@
-// Classifies the application's statements by their text.
+// Classifies the application's statements by their text. participant-sdk/sql_corpus.json has the answers on which all
+// SDKs agree.
 import { errors } from "../catalog.js";
+import { type Dialect, splitStatements, type Tokens, unquote } from "./tokens.js";
 
 const LEVELS = ["read uncommitted", "read committed", "repeatable read", "serializable"] as const;
 
 /** An isolation level. */
 export type Isolation = (typeof LEVELS)[number];
-
-export type Dialect = "postgres" | "mysql";
 
 /** The characteristics that a library requests for its own transaction. */
 export interface Modes {
@@ -21,106 +21,183 @@ export type Statement =
   /** A "call" is a query with a function that may write. A "write" changes rows, and any "other" statement may. */
   | { kind: "read" | "call" | "lock" | "write" | "set" | "other" };
 
-const COMMENTS = String.raw`--[^\n]*|/\*[^]*?\*/`;
-const LITERALS_AND_COMMENTS: Record<Dialect, RegExp> = {
-  postgres: new RegExp(
-    String.raw`${COMMENTS}|\be'(?:[^'\\]+|\\[^]?|'')*(?:'|$)|'[^']*'|"[^"]*"|(\$(?:[a-z_]\w*)?\$)[^]*?\1`,
-    "g",
-  ),
-  mysql: /--\s[^\n]*|#[^\n]*|\/\*[^]*?\*\/|'[^']*'|"[^"]*"|`[^`]*`/g,
-};
+const words = (list: string) => new Set(list.split(/\s+/));
 
-const MODES = String.raw`(?:[\s,]+(?:isolation\s+level\s+\w+(?:\s+(?:read|(?:un)?committed))?|read\s+(?:only|write)|(?:not\s+)?deferrable|with\s+consistent\s+snapshot))*$`;
-const BEGIN = new RegExp(String.raw`^(?:begin(?:\s+(?:work|transaction))?|start\s+transaction)${MODES}`);
-const SET_MODES = new RegExp(
-  String.raw`^set\s+(?:local\s+|session\s+(?:characteristics\s+as\s+)?)?transaction${MODES}`,
+const MODE_WORDS = words(
+  `isolation level read uncommitted committed repeatable serializable only write not deferrable with consistent snapshot ,`,
 );
-const COMMIT = /^(?:commit|end)(?:\s+(?:work|transaction))?$/;
-const ROLLBACK = /^(?:rollback|abort)(?:\s+(?:work|transaction))?$/;
-const SAVEPOINT = /^(savepoint|rollback\s+(?:(?:work|transaction)\s+)?to)\b/;
-
-const TRANSACTION_CONTROL =
-  /(?:^|;)\s*(begin|commit|end|abort|xa|(?:start|prepare|set)\s+transaction|set\s[^;=]*\bautocommit|rollback(?!(?:\s+work|\s+transaction)?\s+to\b))\b/;
-const SESSION_LOCK = /\b(pg_(?:try_)?advisory_lock(?:_shared)?|get_lock)\s*\(/;
-const READ = /^[(\s]*(?:select|with|values|table|show)\b/;
-const NOT_A_READ = /;|\b(?:insert|update|delete|merge|into|share|set_config|pg_notify|pg_\w*advisory\w*)\b/;
-const LOCKING = /\bfor\s+(?:update|share|no\s+key|key)\b|\bshare\s+mode\b|_advisory_xact_lock/;
-const CALL = /\b(\w+)\s*\(/g;
-const HARMLESS_BEFORE_PARENTHESIS = new Set(
+const SESSION_LOCKS: Record<Dialect, Set<string>> = {
+  postgres: words("pg_advisory_lock pg_advisory_lock_shared pg_try_advisory_lock pg_try_advisory_lock_shared"),
+  mysql: words("get_lock"),
+};
+const TRANSACTION_LOCKS = words(
+  "pg_advisory_xact_lock pg_advisory_xact_lock_shared pg_try_advisory_xact_lock pg_try_advisory_xact_lock_shared",
+);
+const FUNCTIONS_WITH_EFFECTS = words(
+  "set_config pg_notify pg_advisory_unlock pg_advisory_unlock_shared pg_advisory_unlock_all",
+);
+const HARMLESS_BEFORE_PARENTHESIS = words(
   `abs all and any array as avg by case cast coalesce concat count date_trunc else exists extract filter from having in join
   json_agg json_build_array json_build_object lateral length lower max min not now nullif on or over round row row_number select
-  sum then union upper using values when where`.split(/\s+/),
+  sum then union upper using values when where`,
 );
-const WRITE = /^(?:insert|update|delete|merge|replace|truncate)\b/;
+const QUERIES = words("select with values table show");
+const WRITES = words("insert update delete merge replace truncate");
+/** A query that inserts or merges has INTO. */
+const WRITES_IN_QUERIES = words("into update delete");
+const LOCK_STRENGTHS = words("update share no key");
 
-/** Throws if the statement would end a branch, or relies on its immediate commit. */
+/** The kinds that a script takes from any of its statements, if none of them has a more specific one. */
+const GENERAL_KINDS = ["other", "call", "read"];
+
+/** Throws if the SQL would end a branch, or relies on its immediate commit. */
 export function classify(sql: string, dialect: Dialect, resource: string): Statement {
-  const text = sql.toLowerCase();
-  const code = withoutFinalSemicolons(withoutLiterals(text, dialect));
+  const statements = splitStatements(sql, dialect);
 
-  if (BEGIN.test(code) || SET_MODES.test(code)) {
-    return { kind: code.startsWith("set") ? "set_modes" : "begin", ...parseModes(code) };
-  }
-  if (COMMIT.test(code) || ROLLBACK.test(code)) {
-    return { kind: COMMIT.test(code) ? "commit" : "rollback" };
+  const emulated = statements.length === 1 && parsePlainControl(statements[0]!);
+  if (emulated) {
+    return emulated;
   }
 
-  const control = TRANSACTION_CONTROL.exec(code)?.[1];
+  const classified = statements.map((tokens) => {
+    const calls = namesBeforeParentheses(tokens);
+    requireNoControl(tokens, dialect, resource);
+
+    const lock = calls.find((name) => SESSION_LOCKS[dialect].has(name));
+    if (lock) {
+      throw errors.sessionLock(lock, resource);
+    }
+    return classifyOne(tokens, calls);
+  });
+
+  const specific = classified.find(({ kind }) => !GENERAL_KINDS.includes(kind));
+  const [general] = GENERAL_KINDS.flatMap((wanted) => classified.find(({ kind }) => kind === wanted) ?? []);
+  return specific ?? general ?? { kind: "other" };
+}
+
+/** Recognizes the forms of BEGIN, SET TRANSACTION, COMMIT and ROLLBACK that a session emulates. */
+function parsePlainControl(tokens: Tokens): Statement | undefined {
+  const [first, second] = tokens;
+  const hasNoise = second === "work" || second === "transaction";
+  const isBare = tokens.length === (hasNoise ? 2 : 1);
+
+  if (first === "begin" || (first === "start" && second === "transaction")) {
+    const modes = parseModes(tokens.slice(hasNoise ? 2 : 1));
+    return modes && { kind: "begin", ...modes };
+  }
+  if (first === "set") {
+    const start = /^set (?:local |session (?:characteristics as )?)?transaction(?= |$)/.exec(
+      tokens.slice(0, 5).join(" "),
+    );
+    const modes = start ? parseModes(tokens.slice(start[0].split(" ").length)) : undefined;
+    return modes && { kind: "set_modes", ...modes };
+  }
+  if (isBare && (first === "commit" || first === "end")) {
+    return { kind: "commit" };
+  }
+  if (isBare && (first === "rollback" || first === "abort")) {
+    return { kind: "rollback" };
+  }
+  return undefined;
+}
+
+function parseModes(tokens: Tokens): Modes | undefined {
+  if (!tokens.every((token) => MODE_WORDS.has(token))) {
+    return undefined;
+  }
+
+  const text = tokens.join(" ");
+  const named = LEVELS.find((level) => text.includes(level));
+  return {
+    isolation: named ?? (text.includes("consistent snapshot") ? "repeatable read" : undefined),
+    isReadOnly: text.includes("read only"),
+  };
+}
+
+function requireNoControl(tokens: Tokens, dialect: Dialect, resource: string): void {
+  const control = findControl(tokens, dialect);
   if (control) {
     throw errors.badOptions(
       `cannot run ${control.toUpperCase()} on ${resource} in a transaction, in this form`,
       "send BEGIN, COMMIT and ROLLBACK as plain statements of their own, or remove them",
     );
   }
-  const lock = SESSION_LOCK.exec(code)?.[1];
-  if (lock) {
-    throw errors.sessionLock(lock, resource);
-  }
+}
 
-  if (SAVEPOINT.test(code)) {
-    const name = withoutFinalSemicolons(text).split(/\s+/).at(-1)!;
-    return { kind: code.startsWith("savepoint") ? "savepoint" : "rollback_to", name };
+/** Returns the name of a statement that begins, changes, ends or prepares a transaction. */
+function findControl(tokens: Tokens, dialect: Dialect): string | false {
+  const [first, second] = tokens;
+  switch (first) {
+    case "commit":
+      return first;
+    case "rollback":
+      return !tokens.includes("to") && first;
+    case "begin":
+      // In MySQL, any other BEGIN opens the block of a compound statement.
+      return (dialect !== "mysql" || tokens.length === (second === "work" ? 2 : 1)) && first;
+    case "end":
+    case "abort":
+      return dialect !== "mysql" && first;
+    case "start":
+      return second === "transaction" && "start transaction";
+    case "prepare":
+      // A prepared statement may have the name transaction, but more than one token follows that name.
+      return second === "transaction" && tokens.length === 3 && "prepare transaction";
+    case "xa":
+      return second !== "recover" && first;
+    case "set":
+      return second === "transaction" ? "set transaction" : setsAutocommit(tokens) && "set autocommit";
+    default:
+      return false;
   }
-  if (READ.test(code) && !NOT_A_READ.test(code)) {
-    const hasCall = [...code.matchAll(CALL)].some(([, name]) => !HARMLESS_BEFORE_PARENTHESIS.has(name!));
-    return { kind: hasCall ? "call" : "read" };
+}
+
+/** Distinguishes the setting from the user variable `@autocommit`, and from a value such as `@@autocommit`. */
+function setsAutocommit(tokens: Tokens): boolean {
+  return tokens.some((token, index) => {
+    const isUserVariable = tokens[index - 1] === "@" && tokens[index - 2] !== "@";
+    const isAssigned = tokens[index + 1] === "=" || tokens[index + 1] === ":";
+    return isAssigned && !isUserVariable && unquote(token) === "autocommit";
+  });
+}
+
+function classifyOne(tokens: Tokens, calls: string[]): Statement {
+  const first = tokens.find((token) => token !== "(") ?? "";
+
+  if (first === "savepoint" || first === "rollback") {
+    return { kind: first === "savepoint" ? first : "rollback_to", name: unquote(tokens.at(-1)!) };
   }
-  if (READ.test(code) && LOCKING.test(code)) {
-    return { kind: "lock" };
-  }
-  if (/^(?:set|use)\b/.test(code)) {
+  if (first === "set" || first === "use") {
     return { kind: "set" };
   }
-  return { kind: WRITE.test(code) ? "write" : "other" };
+  if (!QUERIES.has(first)) {
+    return { kind: WRITES.has(first) ? "write" : "other" };
+  }
+
+  const hasLockingClause = tokens.some((token, index) => {
+    const next = tokens[index + 1] ?? "";
+    return (token === "for" && LOCK_STRENGTHS.has(next)) || (token === "share" && next === "mode");
+  });
+  if (hasLockingClause || calls.some((name) => TRANSACTION_LOCKS.has(name))) {
+    return { kind: "lock" };
+  }
+
+  const writes = tokens.some((token, index) => WRITES_IN_QUERIES.has(token) && tokens[index - 1] !== ".");
+  if (writes || calls.some((name) => FUNCTIONS_WITH_EFFECTS.has(name))) {
+    return { kind: "other" };
+  }
+  return { kind: calls.every((name) => HARMLESS_BEFORE_PARENTHESIS.has(name)) ? "read" : "call" };
 }
 
-/** Returns the settings of PostgreSQL that the statement changes until the end of its transaction. */
-export function localSettings(sql: string, values: unknown): string[] {
-  const resolve = (argument: string) =>
-    argument.startsWith("$")
-      ? String((values as unknown[])?.[Number(argument.slice(1)) - 1])
-      : argument.replaceAll("'", "");
-
-  const names = [];
-  for (const [, name] of sql.matchAll(/\bset\s+local\s+(time\s+zone|session\s+authorization|[\w."]+)/gi)) {
-    names.push(name!.toLowerCase().replaceAll('"', "").replace(/\s+/, " "));
-  }
-  for (const [, name, isLocal] of sql.matchAll(
-    /\bset_config\s*\(\s*('[^']+'|\$\d+)[^]*?,\s*(true|false|\$\d+)\s*\)/gi,
-  )) {
-    if (/^t/i.test(resolve(isLocal!))) {
-      names.push(resolve(name!).toLowerCase());
-    }
-  }
-  return names.map((name) => SETTINGS_BY_KEYWORD[name] ?? name);
+/** Returns the names of the functions that the statement calls, among other words such as IN. */
+function namesBeforeParentheses(tokens: Tokens): string[] {
+  return tokens.filter((token, index) => tokens[index + 1] === "(" && /^["`\w\x80-\uffff]/.test(token)).map(unquote);
 }
 
-const SETTINGS_BY_KEYWORD: Record<string, string> = {
-  "time zone": "timezone",
-  "session authorization": "session_authorization",
-  schema: "search_path",
-  names: "client_encoding",
-};
+/** Returns whether PostgreSQL's statement fails instead of waiting for a lock. */
+export function hasNowait(sql: string): boolean {
+  return splitStatements(sql, "postgres").some((tokens) => tokens.includes("nowait"));
+}
 
 /** Returns whether the first level gives guarantees that the second lacks. */
 export function isStricter(level: Isolation, other: Isolation): boolean {
@@ -132,28 +209,4 @@ export function validIsolation(level: Isolation | undefined): Isolation | undefi
     throw errors.badOptions(`invalid isolation level '${level}'`, `use one of: ${LEVELS.join(", ")}`);
   }
   return level;
-}
-
-function parseModes(code: string): Modes {
-  const words = code.replace(/\s+/g, " ");
-  const named = LEVELS.find((level) => words.includes(level));
-  return {
-    isolation: named ?? (words.includes("consistent snapshot") ? "repeatable read" : undefined),
-    isReadOnly: words.includes("read only"),
-  };
-}
-
-/** Replaces literals and comments with spaces, and quoted names with a plain one. */
-function withoutLiterals(text: string, dialect: Dialect): string {
-  // A pattern that skips the escapes itself would exhaust the stack on a large value.
-  const unescaped = dialect === "mysql" ? text.replace(/\\[\\'"]/g, "") : text;
-  return unescaped.replace(LITERALS_AND_COMMENTS[dialect], (match) => (/^["`]/.test(match) ? " _ " : " "));
-}
-
-function withoutFinalSemicolons(text: string): string {
-  let rest = text.trim();
-  while (rest.endsWith(";")) {
-    rest = rest.slice(0, -1).trimEnd();
-  }
-  return rest;
 }

@@ -1,7 +1,8 @@
 import { errors } from "../catalog.js";
 import { storage } from "../context.js";
 import { type Branch, type Connection, type Database, LOCK_TIMEOUT_MS } from "../database/branch.js";
-import { classify, localSettings, type Modes, type Statement } from "../database/statements.js";
+import { localSettings } from "../database/settings.js";
+import { classify, type Modes, type Statement } from "../database/statements.js";
 import { postgresLiteral } from "../database/tables.js";
 import { describe, VowError } from "../errors.js";
 import { ignore, Queue, settlesWithin } from "../time.js";
