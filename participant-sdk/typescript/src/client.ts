@@ -65,6 +65,13 @@ const current = singleton<{ client?: Client }>("client", () => ({}));
 /**
  * Changes the given settings for all later transactions, and keeps the others. Without a call, the SDK reads the
  * environment at its first use. It connects only when a transaction needs the coordinator.
+ *
+ * @example
+ * ```ts
+ * import { configure } from "vow-sdk";
+ *
+ * configure({ endpoints: "vow-1:7480,vow-2:7480,vow-3:7480", timeoutMs: 5000 });
+ * ```
  */
 export function configure(settings: Settings): void {
   rejectUnknownOptions(settings, SETTINGS);

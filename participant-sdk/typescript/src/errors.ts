@@ -17,6 +17,20 @@ const BRAND = Symbol.for("vow-sdk.error");
 /**
  * An error of Vow. In a transaction, it prevents the commit even if the application catches it. The command
  * `vow explain CODE` describes its code.
+ *
+ * @example
+ * ```ts
+ * import { transaction, VowError } from "vow-sdk";
+ *
+ * try {
+ *   await transaction("place-order", placeOrder);
+ * } catch (error) {
+ *   if (error instanceof VowError) {
+ *     console.error(error.code, error.outcome, error.remedy);
+ *   }
+ *   throw error;
+ * }
+ * ```
  */
 export class VowError extends Error {
   override name = "VowError";
@@ -68,7 +82,23 @@ export class VowError extends Error {
   }
 }
 
-/** The transaction may have committed, so it must not run again. `waitForOutcome()` returns its outcome later. */
+/**
+ * The transaction may have committed, so it must not run again. `waitForOutcome()` returns its outcome later.
+ *
+ * @example
+ * ```ts
+ * import { OutcomeUnknownError, transaction } from "vow-sdk";
+ *
+ * try {
+ *   await transaction("place-order", placeOrder);
+ * } catch (error) {
+ *   if (error instanceof OutcomeUnknownError) {
+ *     console.error("the order may have been placed", error.xid);
+ *   }
+ *   throw error;
+ * }
+ * ```
+ */
 export class OutcomeUnknownError extends VowError {
   override name = "OutcomeUnknownError";
 

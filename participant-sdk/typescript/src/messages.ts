@@ -27,7 +27,19 @@ export interface Message {
   lockKey?: boolean;
 }
 
-/** Publishes a message from a resource, if and only if the current transaction commits. Returns the message's ID. */
+/**
+ * Publishes a message from a resource, if and only if the current transaction commits. Returns the message's ID.
+ *
+ * @example
+ * ```ts
+ * import { publish, transaction } from "vow-sdk";
+ *
+ * await transaction("ship-order", async () => {
+ *   await orders.query("UPDATE purchase SET state = 'shipped' WHERE id = 4711");
+ *   await publish("orders", { topic: "order-shipped", key: "4711", payload: JSON.stringify({ id: 4711 }) });
+ * });
+ * ```
+ */
 export function publish(resource: string, message: Message): Promise<string> {
   return withTable("publish", resource, "vow_outbox", async (transaction, branch) => {
     const { topic, key, payload, headers } = encodeMessage(message);
@@ -53,6 +65,19 @@ export function publish(resource: string, message: Message): Promise<string> {
 /**
  * Records in the current transaction that a consumer has processed a message. Returns false if it has done so before,
  * in which case the caller must skip the message.
+ *
+ * @example
+ * ```ts
+ * import { once, transaction } from "vow-sdk";
+ *
+ * function onPayment(messageId: string, purchaseId: number) {
+ *   return transaction("record-payment", async () => {
+ *     if (await once("orders", "payments", messageId)) {
+ *       await orders.query("UPDATE purchase SET payments = payments + 1 WHERE id = $1", [purchaseId]);
+ *     }
+ *   });
+ * }
+ * ```
  */
 export function once(resource: string, consumer: string, messageId: string): Promise<boolean> {
   return withTable("once", resource, "vow_inbox", (_transaction, branch) => {

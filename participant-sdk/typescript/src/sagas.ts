@@ -36,6 +36,18 @@ export type SignalResult = "accepted" | "duplicate" | "timed_out" | "saga_finish
  * Starts a saga, and returns its ID. In a transaction, the saga starts if and only if that commits.
  *
  * @param saga a definition, or the name of a saga as code that a service in another language runs
+ *
+ * @example
+ * ```ts
+ * import { startSaga, transaction } from "vow-sdk";
+ *
+ * const approval = { name: "approval", steps: [{ name: "approve", wait_for: { signal: "approved" } }] };
+ *
+ * const id = await transaction("place-order", async () => {
+ *   await placeOrder();
+ *   return startSaga(approval, { input: { order: 4711 } });
+ * });
+ * ```
  */
 export async function startSaga(saga: object | string, options: SagaOptions = {}): Promise<string> {
   const transaction = contextTransaction();
@@ -63,7 +75,19 @@ export async function startSaga(saga: object | string, options: SagaOptions = {}
   return response.body.saga;
 }
 
-/** Sends a signal to the saga with this ID, or with this name and key. It cannot be a part of a transaction. */
+/**
+ * Sends a signal to the saga with this ID, or with this name and key. It cannot be a part of a transaction.
+ *
+ * @example
+ * ```ts
+ * import { signalSaga } from "vow-sdk";
+ *
+ * const result = await signalSaga({ name: "approval", key: "order-4711" }, "approved", { by: "ann" });
+ * if (result === "timed_out") {
+ *   console.warn("the approval came too late");
+ * }
+ * ```
+ */
 export async function signalSaga(
   saga: string | { name: string; key: string },
   signal: string,
@@ -90,7 +114,20 @@ export async function signalSaga(
   return result;
 }
 
-/** Waits until the saga has finished, or for at most the timeout. Returns its status at that time. */
+/**
+ * Waits until the saga has finished, or for at most the timeout. Returns its status at that time.
+ *
+ * @example
+ * ```ts
+ * import { startSaga, waitForSaga } from "vow-sdk";
+ *
+ * const id = await startSaga("checkout", { key: "order-4711", input: { order: 4711 } });
+ * const { state, reason } = await waitForSaga(id, 10_000);
+ * if (state === "compensated") {
+ *   console.warn("the checkout has failed:", reason);
+ * }
+ * ```
+ */
 export async function waitForSaga(id: string, timeoutMs: number): Promise<SagaStatus> {
   rejectInTransaction("wait for");
 

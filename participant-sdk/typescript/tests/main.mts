@@ -1,4 +1,5 @@
 // Runs all tests in one process, because they share a cluster and two databases. README.md describes the variables.
+import "./examples.mjs";
 import "./features.mjs";
 import "./frameworks.mjs";
 import "./libraries.mjs";

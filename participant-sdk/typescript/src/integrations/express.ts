@@ -22,6 +22,18 @@ type Listener = ((...values: unknown[]) => void) & { listener?: object };
 /**
  * Returns a middleware that runs a request in its caller's transaction, or as a saga step. It sends the response only
  * after the work has been prepared. Any other request passes through.
+ *
+ * @example
+ * ```ts
+ * import { trustHeader } from "vow-sdk";
+ * import { middleware } from "vow-sdk/express";
+ *
+ * expressApp.use(middleware({ trusted: trustHeader("X-Service-Token", process.env.SERVICE_TOKEN) }));
+ *
+ * expressApp.post("/orders", async (_request, response) => {
+ *   response.json(await placeOrder());
+ * });
+ * ```
  */
 export function middleware<Native extends IncomingMessage = IncomingMessage>(options: ServeOptions<Native>) {
   const server = new RequestServer(options);

@@ -7,10 +7,17 @@ import type { ServeOptions } from "../transaction/api.js";
 import { middleware } from "./express.js";
 
 /**
- * Runs a request in its caller's transaction, or as a saga step. Register it before the routes:
+ * Runs a request in its caller's transaction, or as a saga step. Register it before the routes.
  *
+ * @example
  * ```ts
- * await app.register(vowPlugin, { trusted: trustHeader("X-Service-Token", token) });
+ * import fastify from "fastify";
+ * import { trustHeader } from "vow-sdk";
+ * import { vowPlugin } from "vow-sdk/fastify";
+ *
+ * const app = fastify();
+ * await app.register(vowPlugin, { trusted: trustHeader("X-Service-Token", process.env.SERVICE_TOKEN) });
+ * app.post("/orders", () => placeOrder());
  * ```
  */
 export async function vowPlugin(app: FastifyInstance, options: ServeOptions<IncomingMessage>): Promise<void> {

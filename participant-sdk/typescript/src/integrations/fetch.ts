@@ -32,6 +32,18 @@ const participants = singleton("participants", () => new Set<string>());
 /**
  * Returns a `fetch` that passes the current transaction on to the listed services, and rejects all others. An element is
  * HOST, for any port, or HOST:PORT, and *.DOMAIN matches all subdomains. Outside a transaction, it is the plain `fetch`.
+ *
+ * @example
+ * ```ts
+ * import { transaction, wrapFetch } from "vow-sdk";
+ *
+ * const call = wrapFetch(["payments:8080"], { headers: { "X-Service-Token": process.env.SERVICE_TOKEN } });
+ *
+ * await transaction("place-order", async () => {
+ *   const response = await call("http://payments:8080/charges", { method: "POST", expect: [402] });
+ *   await orders.query("INSERT INTO purchase (item, is_paid) VALUES ('lamp', $1)", [response.ok]);
+ * });
+ * ```
  */
 export function wrapFetch(hosts: readonly string[], options: FetchOptions = {}) {
   rejectUnknownOptions(options, "headers seataHosts fetch");

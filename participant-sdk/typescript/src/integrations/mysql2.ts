@@ -57,6 +57,14 @@ const driver: Driver = {
 /**
  * Makes a pool of `mysql2` or `mysql2/promise` take part in transactions, and returns it. An agent must serve its database
  * under this name. Outside a transaction, the pool is unchanged.
+ *
+ * @example
+ * ```ts
+ * import mysql from "mysql2/promise";
+ * import { enlistMysql } from "vow-sdk/mysql2";
+ *
+ * const stock = enlistMysql("stock", mysql.createPool({ uri: process.env.STOCK_URL }));
+ * ```
  */
 export function enlistMysql<P extends mysql.Pool | promises.Pool>(
   name: string,

@@ -10,7 +10,22 @@ interface Metadata {
   defineMetadata(key: unknown, value: unknown, target: object): void;
 }
 
-/** Runs an asynchronous method in `transaction()`. The default name is that of the class and the method. */
+/**
+ * Runs an asynchronous method in `transaction()`. The default name is that of the class and the method.
+ *
+ * @example
+ * ```ts
+ * import { VowTransactional } from "vow-sdk/nestjs";
+ *
+ * class OrdersService {
+ *   @VowTransactional({ timeoutMs: 5000 })
+ *   async place() {
+ *     await orders.query("INSERT INTO purchase (item) VALUES ('lamp')");
+ *     await stock.query("UPDATE item SET quantity = quantity - 1 WHERE name = 'lamp'");
+ *   }
+ * }
+ * ```
+ */
 export function VowTransactional(options: Partial<TransactionOptions> = {}) {
   return <Method extends (...parameters: never[]) => PromiseLike<unknown>>(
     target: object,

@@ -3,7 +3,17 @@ import { context, isSpanContextValid, SpanStatusCode, trace } from "@opentelemet
 
 import type { Tracer } from "../client.js";
 
-/** Returns a tracer for `configure()`. OpenTelemetry's instrumentations of HTTP carry the trace between services. */
+/**
+ * Returns a tracer for `configure()`. OpenTelemetry's instrumentations of HTTP carry the trace between services.
+ *
+ * @example
+ * ```ts
+ * import { configure } from "vow-sdk";
+ * import { openTelemetry } from "vow-sdk/opentelemetry";
+ *
+ * configure({ tracer: openTelemetry() });
+ * ```
+ */
 export function openTelemetry(tracer = trace.getTracer("vow")): Tracer {
   return {
     start(name) {

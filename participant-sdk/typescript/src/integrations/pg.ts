@@ -45,6 +45,14 @@ const driver: Driver = {
 /**
  * Makes a pool take part in transactions, and returns it. An agent must serve its database under this name. Outside a
  * transaction, the pool is unchanged.
+ *
+ * @example
+ * ```ts
+ * import pg from "pg";
+ * import { enlistPostgres } from "vow-sdk/pg";
+ *
+ * const orders = enlistPostgres("orders", new pg.Pool({ connectionString: process.env.ORDERS_URL }));
+ * ```
  */
 export function enlistPostgres<Pool extends pg.Pool>(name: string, pool: Pool, options: EnlistOptions = {}): Pool {
   const prefix = tablePrefix(name, options);

@@ -24,6 +24,19 @@ const guardedPrototypes = singleton("guarded", () => new WeakSet<object>());
 /**
  * Lets a pool of `pg` or `mysql2` be used in transactions without taking part in them, as for a session store or a log.
  * Its statements commit by themselves. Returns the pool.
+ *
+ * @example
+ * ```ts
+ * import pg from "pg";
+ * import { exemptPool, transaction } from "vow-sdk";
+ *
+ * const log = exemptPool(new pg.Pool({ connectionString: process.env.LOG_URL }));
+ *
+ * await transaction("place-order", async () => {
+ *   await log.query("INSERT INTO attempt (action) VALUES ('place-order')"); // stays after a rollback
+ *   await placeOrder();
+ * });
+ * ```
  */
 export function exemptPool<Pool extends EventEmitter>(pool: Pool): Pool {
   assignRole(corePool(pool), "exempt");

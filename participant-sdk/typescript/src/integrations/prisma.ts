@@ -25,7 +25,12 @@ interface PrivateMembers {
 /**
  * Returns a Prisma client that takes part in transactions.
  *
+ * @example
  * ```ts
+ * import pg from "pg";
+ * import { enlistPostgres } from "vow-sdk/pg";
+ * import { createPrisma } from "vow-sdk/prisma";
+ *
  * const prisma = createPrisma(enlistPostgres("orders", new pg.Pool()), (adapter) => new PrismaClient({ adapter }));
  * ```
  */

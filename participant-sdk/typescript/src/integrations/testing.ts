@@ -28,6 +28,15 @@ export interface Cluster {
 /**
  * Runs the program `vow` from PATH or from VOW_BINARY, and waits until it serves all databases. This process and those
  * that it starts afterwards use that cluster. It stops with `stop()`, or when this process exits.
+ *
+ * @example
+ * ```ts
+ * import { after } from "node:test";
+ * import { startCluster } from "vow-sdk/testing";
+ *
+ * const cluster = await startCluster({ databases: { orders: "postgresql://test@localhost/orders" } });
+ * after(() => cluster.stop());
+ * ```
  */
 export async function startCluster({ databases = {}, flags = [] }: ClusterOptions = {}): Promise<Cluster> {
   const [http, client, peer] = await freeAddresses(3);

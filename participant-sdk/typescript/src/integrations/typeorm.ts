@@ -8,8 +8,13 @@ import { type EnlistOptions, tablePrefix } from "./pools.js";
 /**
  * Returns a value for TypeORM's option `driver`, with which the data source takes part in transactions.
  *
+ * @example
  * ```ts
- * new DataSource({ type: "postgres", driver: enlistDriver("orders", "postgres"), url });
+ * import { DataSource } from "typeorm";
+ * import { enlistDriver } from "vow-sdk/typeorm";
+ *
+ * const driver = enlistDriver("orders", "postgres");
+ * const source = new DataSource({ type: "postgres", driver, url: process.env.ORDERS_URL });
  * ```
  */
 export function enlistDriver(name: string, type: "postgres" | "mysql", options: EnlistOptions = {}): object {

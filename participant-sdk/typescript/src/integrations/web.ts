@@ -6,6 +6,16 @@ import { BRANCHES_HEADER } from "../wire/names.js";
 /**
  * Returns a handler that runs a request in its caller's transaction, or as a saga step. It responds only after the work
  * has been prepared. Any other request passes through.
+ *
+ * @example
+ * ```ts
+ * import { trustHeader } from "vow-sdk";
+ * import { wrapHandler } from "vow-sdk/web";
+ *
+ * const trusted = trustHeader("X-Service-Token", process.env.SERVICE_TOKEN);
+ *
+ * export const POST = wrapHandler({ trusted }, async () => Response.json(await placeOrder()));
+ * ```
  */
 export function wrapHandler<Native extends Request, Rest extends unknown[]>(
   options: ServeOptions<Native>,

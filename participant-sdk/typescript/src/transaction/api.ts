@@ -5,16 +5,64 @@ import type { Labels } from "../wire/names.js";
 export interface Transaction {
   /** The name of the transaction, or of the request that has joined it. */
   readonly name: string;
-  /** Aborts at the deadline. Pass it to operations that could outlast the transaction. */
+  /**
+   * Aborts at the deadline. Pass it to operations that could outlast the transaction.
+   *
+   * @example
+   * ```ts
+   * import { transaction, withoutTransaction } from "vow-sdk";
+   *
+   * await transaction("place-order", async ({ signal }) => {
+   *   const rates = await withoutTransaction(() => fetch("https://rates.example.com/EUR", { signal }));
+   *   await orders.query("INSERT INTO purchase (item, rates) VALUES ('lamp', $1)", [await rates.text()]);
+   * });
+   * ```
+   */
   readonly signal: AbortSignal;
 
-  /** Returns the ID of the transaction. It may need the coordinator, and rules out a commit in one phase. */
+  /**
+   * Returns the ID of the transaction. It may need the coordinator, and rules out a commit in one phase.
+   *
+   * @example
+   * ```ts
+   * import { transaction } from "vow-sdk";
+   *
+   * await transaction("place-order", async (tx) => {
+   *   await orders.query("INSERT INTO purchase (item, xid) VALUES ('lamp', $1)", [await tx.xid()]);
+   * });
+   * ```
+   */
   xid(): Promise<string>;
-  /** Adds labels, by which `vow search` finds the transaction. Only those of the initiator have an effect. */
+  /**
+   * Adds labels, by which `vow search` finds the transaction. Only those of the initiator have an effect.
+   *
+   * @example
+   * ```ts
+   * import { transaction } from "vow-sdk";
+   *
+   * await transaction("place-order", async (tx) => {
+   *   const { id } = await placeOrder();
+   *   tx.label({ order: id });
+   * });
+   * ```
+   */
   label(labels: Labels): void;
   /**
    * Makes a call to another service, for a client or protocol that `wrapFetch()` does not cover. `send` runs outside the
    * transaction. It must send the headers with exactly one request, and must not follow a redirect.
+   *
+   * @example
+   * ```ts
+   * import { transaction } from "vow-sdk";
+   *
+   * await transaction("place-order", (tx) =>
+   *   tx.call({ target: "payments" }, async (context) => {
+   *     const headers = { ...context, "X-Service-Token": process.env.SERVICE_TOKEN! };
+   *     const response = await fetch("http://payments:8080/charges", { method: "POST", headers, redirect: "manual" });
+   *     return { status: response.status, branches: response.headers.get("vow-branches") };
+   *   }),
+   * );
+   * ```
    */
   call<R extends CallResult>(options: CallOptions, send: (headers: Record<string, string>) => Promise<R>): Promise<R>;
 }

@@ -48,6 +48,16 @@ class ErrorResponse {
  * again. Inside another transaction, the function joins that one.
  *
  * @throws OutcomeUnknownError if the transaction may have committed
+ *
+ * @example
+ * ```ts
+ * import { transaction } from "vow-sdk";
+ *
+ * await transaction({ name: "place-order", timeoutMs: 5000 }, async () => {
+ *   await orders.query("INSERT INTO purchase (item) VALUES ('lamp')");
+ *   await stock.query("UPDATE item SET quantity = quantity - 1 WHERE name = 'lamp'");
+ * });
+ * ```
  */
 export async function transaction<T>(nameOrOptions: string | TransactionOptions, work: Work<T>): Promise<T> {
   const outer = contextTransaction();

@@ -14,7 +14,29 @@ import { contextTransaction } from "./transaction.js";
 const WRITING_METHODS = ["POST", "PUT", "PATCH", "DELETE"];
 const DEFAULT_MAX_BODY_BYTES = 16 << 20;
 
-/** Runs requests in their callers' transactions, or as saga steps. Each integration with a framework has one. */
+/**
+ * Runs requests in their callers' transactions, or as saga steps. Each integration with a framework has one.
+ *
+ * @example
+ * ```ts
+ * import { type HandlerResult, type IncomingRequest, RequestServer, trustHeader } from "vow-sdk";
+ *
+ * const server = new RequestServer({ trusted: trustHeader("X-Service-Token", process.env.SERVICE_TOKEN) });
+ *
+ * async function respond(request: IncomingRequest, handler: () => Promise<HandlerResult>) {
+ *   if (!server.concerns(request)) {
+ *     return handler();
+ *   }
+ *
+ *   let response: HandlerResult | undefined;
+ *   const result = await server.serve(request, async () => (response = await handler()));
+ *   if (result.kind === "replacement") {
+ *     return result;
+ *   }
+ *   return { ...response, headers: result.branches ? { "vow-branches": result.branches } : {} };
+ * }
+ * ```
+ */
 export class RequestServer<Native = unknown> {
   readonly #options: ServeOptions<Native>;
 
@@ -91,7 +113,17 @@ export class RequestServer<Native = unknown> {
   }
 }
 
-/** Returns a predicate for the option `trusted`, which accepts the requests that have this secret in a header. */
+/**
+ * Returns a predicate for the option `trusted`, which accepts the requests that have this secret in a header.
+ *
+ * @example
+ * ```ts
+ * import { trustHeader } from "vow-sdk";
+ * import { middleware } from "vow-sdk/express";
+ *
+ * expressApp.use(middleware({ trusted: trustHeader("X-Service-Token", process.env.SERVICE_TOKEN) }));
+ * ```
+ */
 export function trustHeader(name: string, secret: string | undefined): (request: IncomingRequest) => boolean {
   if (!secret) {
     throw errors.badOptions(
