@@ -106,7 +106,7 @@ func (r *Resource) checkOutside(ctx context.Context, statement string) error {
 	if err := r.checkNoSnapshot(ctx, statement); err != nil {
 		return err
 	}
-	if sqltext.IsRead(statement) {
+	if r.db.Syntax().IsRead(statement) {
 		return nil
 	}
 	if scope, isOutside := scopeOf(ctx).(outside); isOutside {

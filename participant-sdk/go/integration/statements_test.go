@@ -18,7 +18,7 @@ import (
 
 func TestSQLThatEndsTheTransactionIsNotSent(t *testing.T) {
 	forEachDriver(t, func(t *testing.T, client *vow.Client, db database) {
-		for _, statement := range []string{"COMMIT", "SELECT 1; /* done */ end", "BEGIN; " + withdraw + "; COMMIT"} {
+		for _, statement := range []string{"COMMIT", "SELECT 1; /* done */ rollback", "BEGIN; " + withdraw + "; COMMIT"} {
 			fn := func(ctx context.Context) error {
 				expectError(t, db.withdraw(ctx), nil)
 				_, err := db.ExecContext(ctx, statement)
@@ -30,6 +30,20 @@ func TestSQLThatEndsTheTransactionIsNotSent(t *testing.T) {
 			db.expectBalance(t, 100)
 		}
 	})
+}
+
+func TestLiteralsAndCommentsHideNoLockAndFakeNone(t *testing.T) {
+	s := startService(t, vow.Config{})
+	run := func(statement string) error {
+		return s.Run(background, "scan", func(ctx context.Context) error {
+			_, err := s.db.Exec(ctx, withdraw+";"+statement)
+			return err
+		})
+	}
+
+	expectCode(t, run(`SELECT 'C:\', pg_advisory_lock(7)`), "VOW-5004")
+	expectError(t, run("SELECT $$pg_advisory_lock(7)$$ /* a /* b */ ; COMMIT */"), nil)
+	s.expectBalance(t, 90)
 }
 
 func TestRollbackReportsACommitOnTheConnectionOfPgx(t *testing.T) {

@@ -70,17 +70,16 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 			*route = tracedRoute{access: a, tx: tx}
 		}
 	}
-	if err := sqltext.CheckJoinable(statement, a.DB.Name, a.DB.Dialect.Text().SessionLocks); err != nil {
-		return PreventCommit(ctx, a.Fail(err))
-	}
-	statements := sqltext.Split(statement, a.DB.Dialect == dialect.MySQL)
+
+	syntax := a.DB.Syntax()
+	statements := syntax.Split(statement)
 	if err := a.checkStatements(tx, statements); err != nil {
 		return PreventCommit(ctx, a.Fail(err))
 	}
 	if err := a.checkHookInputs(ctx, tx); err != nil {
 		return PreventCommit(ctx, a.Fail(err))
 	}
-	if a.snapshot != nil && a.DB.Dialect == dialect.MySQL && sqltext.IsLockingRead(statement) {
+	if a.snapshot != nil && syntax == sqltext.MySQL && slices.ContainsFunc(statements, sqltext.Statement.IsLockingRead) {
 		err := errs.BadOptions.With("a locking read of "+a.DB.Name+" would bypass the snapshot",
 			"remove FOR SHARE or LOCK IN SHARE MODE; instead of SET with a subquery, use SELECT INTO")
 		a.snapshot.Fail(err)
@@ -92,7 +91,7 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 	if tx != nil && a.DB.Dialect == dialect.Postgres {
 		settings = sqltext.Settings(statements, args)
 	}
-	isWrite := slices.ContainsFunc(settings, func(s sqltext.Setting) bool { return s.IsLocal }) || !sqltext.IsRead(statement)
+	isWrite := slices.ContainsFunc(settings, func(s sqltext.Setting) bool { return s.IsLocal }) || !syntax.IsRead(statement)
 
 	run := func() error {
 		if err := a.beforeStatement(tx, isWrite); err != nil {
@@ -107,7 +106,7 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 		err := a.keepSettings(ctx, tx, settings, func() error { return send(ctx, a.Conn.Native) })
 		a.observe(err)
 		a.afterStatement(tx, err)
-		if err != nil && a.snapshot == nil && a.DB.Dialect == dialect.MySQL && dialect.MustRetryOnMySQL(err, statement) {
+		if err != nil && a.snapshot == nil && a.DB.Dialect == dialect.MySQL && dialect.MustRetryOnMySQL(err, statements) {
 			a.retryCause.CompareAndSwap(nil, &err)
 		}
 		if err != nil && ctx.Err() == context.DeadlineExceeded {
@@ -122,13 +121,25 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 	return a.Do(ctx, run)
 }
 
-// checkStatements rejects SQL that ends the transaction, or writes in a read-only tx. tx is nil in autocommit mode.
+// checkStatements rejects SQL that would misbehave on the connection of a transaction. tx is nil in autocommit mode.
 func (a *Access) checkStatements(tx *Tx, statements []sqltext.Statement) error {
+	syntax := a.DB.Syntax()
+
+	// The release of such a lock would precede the commit. After an error it would fail, and the connection would
+	// return to its pool with the lock.
+	if function := syntax.FindSessionLock(statements); function != "" {
+		return errs.SessionLock.With(function, a.DB.Name)
+	}
+	if slices.ContainsFunc(statements, sqltext.Statement.CopiesFromClient) {
+		return errs.BadOptions.With("cannot run COPY FROM STDIN as a statement in a transaction on "+a.DB.Name,
+			"use an INSERT of several rows, or the method CopyFrom of vowpgx")
+	}
+
 	if a.snapshot != nil {
 		return nil // it is read-only, and verifies afterwards that it has not ended
 	}
 
-	if word := sqltext.FindControl(statements); word != "" {
+	if word := syntax.FindControl(statements); word != "" {
 		return errs.BadOptions.With("cannot run "+word+" on "+a.DB.Name+" in a transaction of Vow",
 			"begin, commit and roll back through the library's methods, not with SQL")
 	}

@@ -15,6 +15,7 @@ import (
 	"vow.invalid/vow/internal/dialect"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/sqlconn"
+	"vow.invalid/vow/internal/sqltext"
 )
 
 // warningInterval separates the warnings about a database that cannot be opened.
@@ -73,6 +74,15 @@ func New(source adapter.Pools, config Config) *DB {
 	db.Server, _ = db.Dialect.(dialect.Server)
 	db.opening.Store(newOpening())
 	return db
+}
+
+// Syntax returns the syntax of the application's SQL. A database with an unknown driver has no dialect and joins no
+// transaction, but still serves reads.
+func (db *DB) Syntax() sqltext.Syntax {
+	if db.Dialect == nil {
+		return sqltext.Postgres
+	}
+	return db.Dialect.Text().Syntax
 }
 
 // Reject closes a database that must not be opened, and makes Ready return the reason.

@@ -13,6 +13,7 @@ import (
 
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/sqlconn"
+	"vow.invalid/vow/internal/sqltext"
 	"vow.invalid/vow/internal/wire"
 )
 
@@ -79,6 +80,8 @@ const (
 
 // Statements is the part of the SQL for Vow's tables that differs between databases.
 type Statements struct {
+	Syntax sqltext.Syntax
+
 	Now, FromDual, OnConflict, ForUpdate string
 	Arg1, Arg2, HexPayload               string
 	FindTable                            string // yields the qualified name and the engine of the table %s
@@ -92,7 +95,6 @@ type Statements struct {
 	RaiseBound                           string   // with the table, the scope and the cutoff
 	DeleteOldest                         string   // with the table, the condition, the column of the age and the count
 	UpsertInbox                          string   // with the table, the consumer, the ID and the time
-	SessionLocks                         []string // the functions whose locks belong to a connection
 	Retention                            time.Duration
 
 	// These return literals whose values depend on no setting of the connection, such as its character set.

@@ -41,6 +41,7 @@ const (
 const xaFormatID = "7761783"
 
 var mysqlText = Statements{
+	Syntax:     sqltext.MySQL,
 	Now:        "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)",
 	FromDual:   "FROM DUAL",
 	ForUpdate:  "FOR UPDATE",
@@ -92,7 +93,6 @@ var mysqlText = Statements{
 	RaiseBound:   "INSERT INTO %s VALUES (%d, %d) ON DUPLICATE KEY UPDATE deadline = GREATEST(deadline, %[3]d)",
 	DeleteOldest: "DELETE FROM %s WHERE %s ORDER BY %s LIMIT %d",
 	UpsertInbox:  "INSERT INTO %s VALUES (%s, %s, %s, 0) ON DUPLICATE KEY UPDATE duplicates = duplicates + 1",
-	SessionLocks: []string{"get_lock"},
 	Retention:    time.Hour,
 	QuoteText:    func(text string) string { return fmt.Sprintf("X'%x'", text) },
 	QuoteBytes:   func(data []byte) string { return fmt.Sprintf("X'%x'", data) },
@@ -141,10 +141,10 @@ func ExplainImplicitCommit(err error) error {
 
 // MustRetryOnMySQL reports whether the error of an application's statement prevents the commit. After most
 // transient errors, the server would commit the rest of the work.
-func MustRetryOnMySQL(err error, statement string) bool {
+func MustRetryOnMySQL(err error, statements []sqltext.Statement) bool {
 	// MariaDB reports NOWAIT and WAIT as a timeout too, but the application has requested that one.
 	if MySQLNumber(err) == mysqlLockWaitTimeout {
-		return !sqltext.HasOwnLockTimeout(statement)
+		return !slices.ContainsFunc(statements, sqltext.Statement.HasOwnLockTimeout)
 	}
 	return MySQL.IsTransient(err) && !MySQL.IsLost(err)
 }

@@ -66,6 +66,7 @@ const lockCreation = "set local lock_timeout = 0; select pg_advisory_xact_lock(8
 var limitLockWait = fmt.Sprintf("set local lock_timeout = %d;\n", sqlconn.DefaultLockTimeout.Milliseconds())
 
 var postgresText = Statements{
+	Syntax:     sqltext.Postgres,
 	Now:        "(extract(epoch from clock_timestamp()) * 1000)::bigint",
 	OnConflict: "on conflict do nothing",
 	ForUpdate:  "for update",
@@ -115,8 +116,6 @@ var postgresText = Statements{
 		select ctid from %[1]s where %[2]s order by %[3]s limit %[4]d))`,
 	UpsertInbox: `insert into %s as i values (%s, %s, %s, 0)
 		on conflict (consumer, id) do update set duplicates = i.duplicates + 1 returning duplicates`,
-	SessionLocks: []string{
-		"pg_advisory_lock", "pg_advisory_lock_shared", "pg_try_advisory_lock", "pg_try_advisory_lock_shared"},
 	Retention:  time.Hour,
 	QuoteText:  func(text string) string { return fmt.Sprintf("convert_from(decode('%x', 'hex'), 'UTF8')", text) },
 	QuoteBytes: func(data []byte) string { return fmt.Sprintf("decode('%x', 'hex')", data) },

@@ -8,6 +8,7 @@ import (
 
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/sqlconn"
+	"vow.invalid/vow/internal/sqltext"
 )
 
 // SQLite is the dialect of SQLite.
@@ -16,6 +17,7 @@ var SQLite Dialect = sqlite{}
 type sqlite struct{}
 
 var sqliteText = Statements{
+	Syntax:     sqltext.SQLite,
 	Now:        "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)",
 	OnConflict: "ON CONFLICT DO NOTHING",
 	Arg1:       "?",

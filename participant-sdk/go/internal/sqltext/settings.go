@@ -32,10 +32,8 @@ func Settings(statements []Statement, args []any) (changes []Setting) {
 			changes = append(changes, Setting{s[1:].settingName(), false})
 		}
 
-		for i, token := range s {
-			if IsOneOf(token, "set_config") && s.token(i+1) == "(" {
-				changes = append(changes, s[i+2:].configChange(args))
-			}
+		if s.has("set_config") {
+			changes = append(changes, s.configChanges(args)...)
 		}
 	}
 
@@ -52,32 +50,30 @@ func (s Statement) settingName() string {
 	return strings.ToLower(strings.ReplaceAll(strings.Join(s[:end], ""), `"`, ""))
 }
 
-// configChange returns the change that the arguments of set_config describe. Its name may be "".
-func (s Statement) configChange(args []any) Setting {
-	arguments := s.arguments()
-	if len(arguments) != 3 {
-		return Setting{}
-	}
-	return Setting{strings.ToLower(arguments[0].constant(args)), IsOneOf(arguments[2].constant(args), "true", "t", "on")}
-}
+// configChanges returns the changes by the calls of set_config. A name may be "".
+func (s Statement) configChanges(args []any) (changes []Setting) {
+	// Each open bracket has its position, followed by those of its own commas.
+	var open [][]int
 
-// arguments splits the tokens after the opening parenthesis of a call.
-func (s Statement) arguments() (arguments []Statement) {
-	start, depth := 0, 0
 	for i, token := range s {
+		last := len(open) - 1
 		switch {
-		case depth == 0 && token == ")":
-			return append(arguments, s[start:i])
-		case depth == 0 && token == ",":
-			arguments = append(arguments, s[start:i])
-			start = i + 1
 		case token == "(" || token == "[":
-			depth++
-		case token == ")" || token == "]":
-			depth--
+			open = append(open, []int{i})
+		case last >= 0 && token == ",":
+			open[last] = append(open[last], i)
+		case last >= 0 && (token == ")" || token == "]"):
+			at := open[last]
+			open = open[:last]
+
+			if len(at) == 3 && at[0] > 0 && IsOneOf(s[at[0]-1], "set_config") {
+				name := s[at[0]+1 : at[1]].constant(args)
+				isLocal := s[at[2]+1 : i].constant(args)
+				changes = append(changes, Setting{strings.ToLower(name), IsOneOf(isLocal, "true", "t", "on")})
+			}
 		}
 	}
-	return nil
+	return changes
 }
 
 // constant returns the text of a literal or a parameter, which may have a cast, and "" for any other expression.

@@ -1,7 +1,6 @@
 package sqltext
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -21,85 +20,140 @@ func (s Statement) has(words ...string) bool {
 	return slices.ContainsFunc(s, func(token string) bool { return IsOneOf(token, words...) })
 }
 
-var (
-	dollarQuotePattern = regexp.MustCompile(`^\$([\pL_][\pL\d_]*)?\$`)
-	escapedTextPattern = regexp.MustCompile(`(?s)^(?:'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*")`)
-)
+// hasPair reports whether one of the words directly follows the first.
+func (s Statement) hasPair(first string, words ...string) bool {
+	for i, token := range s {
+		if IsOneOf(token, first) && IsOneOf(s.token(i+1), words...) {
+			return true
+		}
+	}
+	return false
+}
 
-// Split returns the statements of the SQL, as the database reads them with its default settings.
-func Split(text string, isMySQL bool) (statements []Statement) {
+// Split returns the statements of the SQL. The body of a new function or trigger is part of the statement that
+// creates it, because its END would otherwise pass for a commit. MySQL has no such synonym, and runs the parts of a
+// compound statement immediately, so they count as statements of their own.
+func (x Syntax) Split(text string) (statements []Statement) {
 	var current Statement
-	for text != "" {
-		var token string
-		token, text = nextToken(text)
+	isInBody := false
 
-		switch {
-		case token == "" && text != "":
-			hasEscapes := isMySQL || len(current) > 0 && IsOneOf(current[len(current)-1], "e")
-			token, text = cutAmbiguous(text, hasEscapes)
-		case token == "$" && !isMySQL:
-			token, text = cutDollarQuote(token, text)
-		case token == "#" && isMySQL:
-			_, text, _ = strings.Cut(text, "\n")
-			token = ""
-		}
-
-		if token != ";" && token != "" {
-			current = append(current, token)
-		}
-		if current != nil && (token == ";" || text == "") {
-			statements = append(statements, current)
+	for token := range x.tokens(text) {
+		if token == ";" && !isInBody {
+			if current != nil {
+				statements = append(statements, current)
+			}
 			current = nil
+			continue
 		}
+
+		if isInBody {
+			// The END of a CASE expression never starts a statement of the body.
+			isInBody = !IsOneOf(token, "end") || !IsOneOf(current[len(current)-1], ";", "atomic")
+		} else {
+			isInBody = x.opensBody(current, token)
+		}
+		current = append(current, token)
+	}
+
+	if current != nil {
+		statements = append(statements, current)
 	}
 	return statements
 }
 
-// cutAmbiguous returns the token at which nextToken has stopped.
-func cutAmbiguous(text string, hasEscapes bool) (token, rest string) {
-	length := strings.IndexByte(text[1:], text[0]) + 2
+// opensBody reports whether statements of a function or a trigger follow the token, which continues s.
+func (x Syntax) opensBody(s Statement, token string) bool {
 	switch {
-	case text[0] == '/':
-		length = 1 // MySQL executes this comment
-	case hasEscapes:
-		length = max(len(escapedTextPattern.FindString(text)), 1)
+	case !IsOneOf(s.token(0), "create"):
+		return false
+	case x == Postgres:
+		return IsOneOf(token, "atomic") && IsOneOf(s[len(s)-1], "begin")
 	}
-	return text[:length], text[length:]
+	return x == SQLite && IsOneOf(token, "begin") && s[:min(len(s), 3)].has("trigger")
 }
 
-// cutDollarQuote extends a dollar sign to the literal that it opens, if there is one.
-func cutDollarQuote(dollar, text string) (token, rest string) {
-	const maxTagBytes = 64
-	tag := dollarQuotePattern.FindString(dollar + text[:min(len(text), maxTagBytes)])
-	if tag == "" {
-		return dollar, text
-	}
-
-	body, rest, isClosed := strings.Cut(text[len(tag)-1:], tag)
-	if !isClosed {
-		return dollar, text // part of a name
-	}
-	return tag + body + tag, rest
-}
-
-// FindControl returns the first word of a statement that begins or ends a transaction, or "".
-func FindControl(statements []Statement) string {
-	isInRoutine := false // its body may have statements that start with BEGIN and END
-
+// FindControl returns the first word of a statement that begins, ends or prepares a transaction, or "".
+func (x Syntax) FindControl(statements []Statement) string {
 	for _, s := range statements {
-		first, second := s[0], s.token(1)
-		isBlock := isInRoutine || IsOneOf(second, "not", "if", "case", "loop", "while", "repeat", "for")
-
-		switch {
-		case IsOneOf(first, "commit", "abort"),
-			IsOneOf(first, "rollback") && !s.has("to"),
-			IsOneOf(first, "start", "prepare") && IsOneOf(second, "transaction"),
-			IsOneOf(first, "begin", "end") && !isBlock:
-			return strings.ToUpper(first)
+		if x.isControl(s) {
+			return strings.ToUpper(s[0])
 		}
-		isInRoutine = isInRoutine || IsOneOf(first, "create", "begin") && s.has("begin")
 	}
 	return ""
+}
+
+func (x Syntax) isControl(s Statement) bool {
+	switch strings.ToLower(s[0]) {
+	case "commit":
+		return true
+	case "rollback":
+		return !s.has("to")
+	case "begin":
+		// In MySQL, any other BEGIN opens the block of a compound statement.
+		return x != MySQL || len(s) == 1 || len(s) == 2 && IsOneOf(s[1], "work")
+	case "end", "abort":
+		return x != MySQL
+	case "start":
+		return IsOneOf(s.token(1), "transaction")
+	case "prepare":
+		// A prepared statement may have the name transaction, but more than one token follows that name.
+		return IsOneOf(s.token(1), "transaction") && len(s) == 3
+	case "xa":
+		return !IsOneOf(s.token(1), "recover")
+	}
+	return false
+}
+
+// sessionLocks has the functions whose locks belong to a connection.
+var sessionLocks = map[Syntax][]string{
+	Postgres: {"pg_advisory_lock", "pg_advisory_lock_shared", "pg_try_advisory_lock", "pg_try_advisory_lock_shared"},
+	MySQL:    {"get_lock"},
+}
+
+// FindSessionLock returns the function with which a statement takes a lock that outlives its transaction, or "".
+func (x Syntax) FindSessionLock(statements []Statement) string {
+	return findCall(statements, sessionLocks[x]...)
+}
+
+// findCall returns the first of the functions that a statement calls, in lowercase, or "".
+func findCall(statements []Statement, functions ...string) string {
+	for _, s := range statements {
+		for i, token := range s {
+			if s.token(i+1) != "(" {
+				continue
+			}
+			if name := strings.Trim(token, "\"`"); IsOneOf(name, functions...) {
+				return strings.ToLower(name)
+			}
+		}
+	}
+	return ""
+}
+
+// CopiesFromClient reports whether the statement is COPY FROM STDIN.
+func (s Statement) CopiesFromClient() bool {
+	return IsOneOf(s[0], "copy") && s.hasPair("from", "stdin")
+}
+
+// HasOwnLockTimeout reports whether the statement limits its wait for a lock with NOWAIT or WAIT.
+func (s Statement) HasOwnLockTimeout() bool {
+	for i, token := range s[1:] {
+		if IsOneOf(token, "nowait") || IsOneOf(s[i], "wait") && isDigit(token[0]) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsLockingRead reports whether InnoDB would read the latest rows instead of the snapshot, although the
+// transaction is read-only. It does so for a subquery of any statement that is not a SELECT.
+func (s Statement) IsLockingRead() bool {
+	if s.hasPair("for", "share") || s.hasPair("in", "share") {
+		return true
+	}
+
+	// MariaDB's SET STATEMENT ... FOR SELECT is an ordinary query.
+	return IsOneOf(s[0], "set", "do") && !IsOneOf(s.token(1), "statement") && s.has("select")
 }
 
 // Writes reports whether the statement is known to change rows or the schema. In doubt, it returns false.

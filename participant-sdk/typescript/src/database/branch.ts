@@ -1,3 +1,16 @@
+// One database's part of a transaction, on a connection that is borrowed from the application's pool.
+//
+// A branch begins a transaction on that connection and prepares it. Its vote then reports the prepare to the coordinator,
+// which decides for all databases, and an agent commits or rolls back the prepared transaction. Two things can go wrong.
+//
+// First, the process sends the vote, receives no response, and rolls the branch back. The coordinator may have counted
+// that vote and committed the other databases, so half of the transaction is lost. The rule: once takeVote() has been
+// called, only the coordinator's verdict rolled_back permits a rollback here.
+//
+// Second, a statement outlasts the deadline, and the connection returns to the pool with its transaction open or, on
+// MySQL, with autocommit off. The pool's next user inserts a row and sees a success, but nothing ever commits it. The
+// rule: the connection is released only after the server has acknowledged the end of the transaction and the restore of
+// the settings. After any other result its socket is closed, which also rolls back work that is not prepared.
 import { errors } from "../catalog.js";
 import { outside } from "../context.js";
 import { VowError } from "../errors.js";
@@ -158,7 +171,12 @@ export abstract class Branch {
     return this.run("", (connection) => connection.execute(...statements));
   }
 
-  /** Writes the marker, prepares the branch, and releases the connection. After a failure, it must not vote. */
+  /**
+   * Writes the marker, prepares the branch, and releases the connection. After a failure, the branch must not vote.
+   *
+   * The marker is a row that commits together with the work. If the agent finds no prepared transaction, that row shows
+   * whether the work has committed or is lost.
+   */
   prepare(xid: string): Promise<void> {
     this.xid = xid;
     return this.#queue.run(async () => {
@@ -288,7 +306,7 @@ export abstract class Branch {
       const connection = await this.#await(() => this.#connect());
       this.facts = factsByConnection.get(connection.native) ?? (await this.#await(() => this.readFacts(connection)));
       if (this.facts.tableId !== 0) {
-        factsByConnection.set(connection.native, this.facts); // Otherwise an agent may still create the row.
+        factsByConnection.set(connection.native, this.facts); // Without an ID, read again: an agent may create it.
       }
 
       await this.#await(() => connection.execute(...this.beginStatements()));

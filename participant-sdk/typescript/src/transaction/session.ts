@@ -1,3 +1,17 @@
+// Runs the transactions of the application's libraries inside Vow's transaction.
+//
+// A library such as an ORM takes a connection from the pool, and sends BEGIN, its statements and COMMIT. Inside Vow's
+// transaction, all those connections are the one of the branch, and a real COMMIT would make the work permanent
+// before the other databases have voted. So BEGIN sets a savepoint, COMMIT releases it, and ROLLBACK returns to it.
+//
+// A return to a savepoint reverts everything that the connection has done since, whichever caller did it. Suppose that
+// A begins, B inserts a row and sees its success, and then A rolls back. B's row is gone, and Vow would commit the rest
+// without an error.
+//
+// The rule is that only one library's transaction is open on a branch at a time. Until it ends, any other BEGIN, write
+// or lock waits, and fails after the lock timeout. Queries run immediately. Some work neither waits nor clearly belongs
+// to the open transaction: a message, a saga, a callback, and a query whose function may write. Such work is counted,
+// and a rollback after it prevents Vow's commit.
 import { errors } from "../catalog.js";
 import { storage } from "../context.js";
 import { type Branch, type Connection, type Database, LOCK_TIMEOUT_MS } from "../database/branch.js";
@@ -27,11 +41,7 @@ class LibraryTransaction implements OpenSession {
   readonly ended = new Promise<void>((resolve) => (this.end = resolve));
 }
 
-/**
- * A connection as a library sees it. All sessions of a transaction share the connection of its branch,
- * and a session's own transaction becomes a savepoint. Savepoints cannot interleave, so while one session has begun,
- * the others can only read.
- */
+/** A connection as a library sees it. All sessions of a transaction on one database share its branch. */
 export class Session {
   readonly #transaction: BaseTransaction;
   readonly #branch: Branch;
@@ -106,8 +116,9 @@ export class Session {
   }
 
   /**
-   * Takes the place of row locks, which do not separate the concurrent functions of one transaction. Once a nested function
-   * has locked rows, the others can only read until it ends.
+   * Takes the place of row locks between the concurrent functions of one transaction. They share a connection, so both of
+   * two SELECT ... FOR UPDATE would succeed, and one of the following updates would be lost. Once a nested function has
+   * locked rows, the others can therefore only read until it ends.
    */
   async #awaitLockHolders({ kind }: Statement, nesting: readonly Promise<void>[]): Promise<void> {
     if (kind !== "lock" && kind !== "write" && kind !== "other") {
@@ -144,7 +155,8 @@ export class Session {
         return undefined;
     }
 
-    // A failure may keep the application from resetting its setting, and MySQL's rollback does not either.
+    // MySQL's rollback does not revert SET, and a failure may keep the application from resetting it. The pool's next
+    // user would inherit the setting, so a rollback closes this connection.
     if (
       statement.kind === "set" &&
       this.#branch.database.dialect === "mysql" &&
@@ -156,7 +168,7 @@ export class Session {
     if (this.#open) {
       await this.#beforeStatement(this.#open, statement, sql, values);
     } else if (statement.kind === "call") {
-      // It does not wait, so another session's rollback would revert whatever its function writes.
+      // The query does not wait for an open session, whose rollback would revert anything that its function writes.
       const other = this.#transaction.openSessions.get(this.#branch);
       if (other) {
         other.effects++;
@@ -180,7 +192,10 @@ export class Session {
     });
   }
 
-  /** The application may believe that this ends earlier writes, as after a BEGIN through the pool's query(). */
+  /**
+   * Rejects an end without a BEGIN on this connection. Each call of the pool's query() has a session of its own, so a
+   * ROLLBACK through it would revert nothing, while the application believes that its writes are gone.
+   */
   #requireBegin(kind: "commit" | "rollback"): void {
     if (!this.#hasEverBegun && this.#branch.isUsed) {
       throw errors.badOptions(
@@ -255,7 +270,10 @@ export class Session {
     }
   }
 
-  /** The SDK cannot tell whether such an effect belongs to this session, so it can neither keep nor drop it. */
+  /**
+   * Prevents the commit if a rollback follows any effects. They may be this session's, and must then be dropped, or a
+   * concurrent caller's, and must then stay. The SDK cannot tell which.
+   */
   #requireNoEffects(count: number): void {
     if (count > 0) {
       this.#transaction.preventCommit(

@@ -1,3 +1,13 @@
+// Serves a saga's HTTP step, or its compensation, so that its database work takes effect at most once.
+//
+// The coordinator repeats a request until it gets a response, and a request can be delayed for any time. If the response
+// to a charge is lost, the repetition would charge again. If the saga gives up and sends the refund while the charge is
+// still in the network, the refund would return money that was never taken, and the charge would follow it.
+//
+// The rule is that the step and its compensation first lock the same row of vow_branch, and change it in the same local
+// transaction as the handler's work. A step stores its response there, and a repetition returns that without calling
+// the handler. A compensation marks the row as cancelled, and calls its handler only if the step had committed, or if an
+// operator requests it for a step without a row. A step that arrives after its compensation finds the mark, and is refused.
 import { errors } from "../catalog.js";
 import { client, warn } from "../client.js";
 import type { Branch, Database } from "../database/branch.js";
@@ -14,8 +24,8 @@ import { BaseTransaction } from "./transaction.js";
 const REFUSALS = [402, 422];
 
 /**
- * The local transaction of an HTTP saga step or its compensation. Both lock one row, so that each takes effect at most
- * once, and in that order. The handler's work follows a savepoint, because a refusal commits the row without that work.
+ * The local transaction of a step or its compensation. The handler's work follows a savepoint, because a refusal commits
+ * the row without that work.
  */
 export class StepTransaction extends BaseTransaction {
   readonly kind = "step";
@@ -93,7 +103,8 @@ export class StepTransaction extends BaseTransaction {
   }
 
   async #beginCompensation(row: StepRow): Promise<ServeResult | undefined> {
-    // The row changes first, so that a handler that commits by itself cannot run twice.
+    // Change the row before the handler runs. A handler that wrongly commits the local transaction then commits the row
+    // with its work. Otherwise each repetition of the request would compensate again.
     await this.#tables.setStep(this.#step, "cancelled");
 
     const hasEffect = row.state === "committed" || (row.isNew && this.isManual);
@@ -101,10 +112,12 @@ export class StepTransaction extends BaseTransaction {
   }
 
   #responseOfStep({ nonce, state, payload, isNew }: StepRow): ServeResult | undefined {
+    // A compensation has erased the stored response.
     if (payload.length === 0) {
       return json(422, Buffer.from('{"reason": "the step has been compensated"}'));
     }
 
+    // After a refusal, the coordinator may try the step again under a new key. The nonce identifies the refused key.
     const hasNewKey = state === "cancelled" && this.#step.generation + 1 > nonce;
     return isNew || hasNewKey ? undefined : json(Number(payload.subarray(0, 3).toString()), payload.subarray(3));
   }
@@ -116,7 +129,7 @@ export class StepTransaction extends BaseTransaction {
       throw new UnsuccessfulStatus(status);
     }
 
-    // No statement of the handler may follow the return to the savepoint.
+    // End the work first. A late statement of the handler would follow the return to the savepoint, and commit.
     if (isRefusal) {
       this.forgetWork();
     }
