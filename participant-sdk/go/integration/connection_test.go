@@ -94,6 +94,48 @@ func TestBorrowedConnectionKeepsItsSettings(t *testing.T) {
 	}
 }
 
+// A connection that returned to its pool inside a transaction, or without autocommit, would never commit the write.
+func TestWriteOutsideCommitsAfterATransactionHasReachedItsDeadline(t *testing.T) {
+	test := func(t *testing.T, client *vow.Client, exec func(context.Context, string) error, sleep string) {
+		options := vow.RunOptions{Timeout: time.Second, MaxAttempts: 1}
+		err := client.RunWith(background, "slow", options, func(ctx context.Context) error { return exec(ctx, sleep) })
+		expect(t, "the failure of the transaction", err != nil, true)
+		expectError(t, exec(outside, withdraw), nil)
+	}
+
+	t.Run("vowpgx", func(t *testing.T) {
+		client, address := newClient(t, vow.Config{}), newPostgres()
+		db := wrap(client, uniqueName(), address+"?pool_max_conns=1")
+		defer db.Close()
+
+		test(t, client, func(ctx context.Context, statement string) error {
+			_, err := db.Exec(ctx, statement)
+			return err
+		}, "SELECT pg_sleep(10)")
+		expect(t, "the balance", committedBalance("pgx", address), 90)
+	})
+
+	forEachDriver(t, func(t *testing.T, client *vow.Client, db database) {
+		sleep := "SELECT pg_sleep(10)"
+		if db.driver == "mysql" {
+			sleep = "SELECT sleep(10)"
+		}
+
+		test(t, client, func(ctx context.Context, statement string) error {
+			_, err := db.ExecContext(ctx, statement)
+			return err
+		}, sleep)
+		expect(t, "the balance", committedBalance(db.driver, db.dsn), 90)
+	})
+}
+
+// committedBalance reads the account through a new connection.
+func committedBalance(driver, dsn string) int {
+	db := vow.Must(sql.Open(driver, dsn))
+	defer db.Close()
+	return database{DB: db}.scanInt(background, "SELECT balance FROM account WHERE id = 1")
+}
+
 func TestSQLDeadlineReleasesTheLocksOfARunningFunction(t *testing.T) {
 	forEachDriver(t, func(t *testing.T, client *vow.Client, db database) {
 		t.Parallel()

@@ -149,6 +149,34 @@ for (const database of databases) {
       await transaction({ name: "test", maxAttempts: 1 }, () => database.insert("a"));
     });
 
+    test("a write outside any transaction commits, however the connection's last transaction has ended", async (context) => {
+      // The pool is used serially, so it hands out its only connection again, unless that has been closed.
+      const pool = database.enlist(database.resource, database.newPlainPool());
+      context.after(() => (database.enlist(database.resource, database.pool), pool.end()));
+      const query = (sql: string) => database.query(sql, pool);
+
+      const isPostgres = database.type === "postgres";
+      const endings = {
+        commit: () => query("select 1"),
+        deadline: () => query(isPostgres ? "select pg_sleep(60)" : "select benchmark(1e10, sha2('a', 256))"),
+        // On MySQL, this is the variable from which the SDK restores autocommit.
+        failed_restore: () => query(isPostgres ? "select 1" : "set @vow_autocommit = 'invalid'"),
+        rollback: () => query("select 1").then(fail),
+      };
+      for (const [name, work] of Object.entries(endings)) {
+        await transaction({ name, timeoutMs: name === "deadline" ? 500 : undefined, maxAttempts: 1 }, work).catch(
+          ignore,
+        );
+        await query(`insert into item values ('${name}', 1)`);
+        assert.equal((await database.names()).at(-1), name);
+      }
+    });
+
+    test("a lock beside a library's transaction, whose rollback would release it", async () => {
+      const lock = database.type === "postgres" ? "select pg_advisory_xact_lock(1)" : "select * from item for update";
+      await isRejected(5068, /write through it/, () => inSession("begin", "select 1", () => database.query(lock)));
+    });
+
     test("a connection of the transaction in withoutTransaction()", async () => {
       await isRejected(5004, /take another one/, async () => {
         const connection = await database.connect();
