@@ -10,6 +10,7 @@ import (
 	"os"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -44,6 +45,34 @@ func TestLiteralsAndCommentsHideNoLockAndFakeNone(t *testing.T) {
 	expectCode(t, run(`SELECT 'C:\', pg_advisory_lock(7)`), "VOW-5004")
 	expectError(t, run("SELECT $$pg_advisory_lock(7)$$ /* a /* b */ ; COMMIT */"), nil)
 	s.expectBalance(t, 90)
+}
+
+// The rollback of a Tx returns to a savepoint, which releases the advisory locks that any session has taken since.
+func TestAdvisoryLockOutlastsTheRollbackOfAnotherTx(t *testing.T) {
+	const lock = "SELECT pg_advisory_xact_lock(7)"
+	client := newClient(t, vow.Config{})
+	db := openSQL(t, client, "pgx", vow.DBOptions{LockTimeout: 100 * time.Millisecond})
+	isHeld := func() bool { return db.scanInt(outside, "SELECT pg_try_advisory_xact_lock(7)::int") == 0 }
+
+	// A helper that begins after the lock may write, and roll back.
+	expectError(t, client.Run(background, "before", func(ctx context.Context) error {
+		handler := vow.Must(db.BeginTx(ctx, nil))
+		vow.Must(handler.Exec(lock))
+		expectError(t, db.begin(ctx).Rollback(), nil)
+		expect(t, "the lock's presence", isHeld(), true)
+		return handler.Commit()
+	}), nil)
+
+	// After the helper has written, the lock cannot precede its savepoint.
+	err := client.Run(background, "beside", func(ctx context.Context) error {
+		helper := db.begin(ctx)
+		handler := vow.Must(db.BeginTx(ctx, nil))
+		_, err := handler.Exec(lock)
+		expectError(t, helper.Rollback(), nil)
+		expect(t, "the lock's presence", isHeld(), err == nil)
+		return handler.Commit()
+	})
+	expectCode(t, err, "VOW-5068")
 }
 
 func TestRollbackReportsACommitOnTheConnectionOfPgx(t *testing.T) {

@@ -93,7 +93,14 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 	}
 	isWrite := slices.ContainsFunc(settings, func(s sqltext.Setting) bool { return s.IsLocal }) || !syntax.IsRead(statement)
 
+	// The rollback of another Tx that owns the savepoint would release an advisory lock, so the lock waits for that
+	// Tx as a write does. It makes no Tx the owner, because the next Tx can move the savepoint behind it.
+	waitsForOwner := isWrite || syntax == sqltext.Postgres && sqltext.TakesAdvisoryLock(statements)
+
 	run := func() error {
+		if waitsForOwner && a.savepoint.blocks(tx) {
+			return a.Fail(errs.SecondSession.With(a.DB.Name))
+		}
 		if err := a.beforeStatement(tx, isWrite); err != nil {
 			return err
 		}
@@ -115,7 +122,7 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 		return dialect.ExplainImplicitCommit(err)
 	}
 
-	if isWrite {
+	if waitsForOwner {
 		return a.doUnblocked(ctx, tx, run)
 	}
 	return a.Do(ctx, run)

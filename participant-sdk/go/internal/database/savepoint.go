@@ -103,12 +103,11 @@ func (a *Access) AwaitOpenTxs(ctx context.Context) bool {
 	return true
 }
 
-// beforeStatement prepares the savepoint for a statement of tx, which is nil in autocommit mode.
+// beforeStatement prepares the savepoint for a statement of tx, which is nil in autocommit mode. The caller has
+// rejected a write that another Tx blocks.
 func (a *Access) beforeStatement(tx *Tx, isWrite bool) error {
 	s := &a.savepoint
 	switch {
-	case isWrite && s.blocks(tx):
-		return a.Fail(errs.SecondSession.With(a.DB.Name))
 	case s.isOwned:
 		return nil
 	case tx == nil:

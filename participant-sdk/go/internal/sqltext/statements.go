@@ -115,6 +115,12 @@ func (x Syntax) FindSessionLock(statements []Statement) string {
 	return findCall(statements, sessionLocks[x]...)
 }
 
+// TakesAdvisoryLock reports whether a statement of PostgreSQL takes an advisory lock for the rest of its transaction.
+func TakesAdvisoryLock(statements []Statement) bool {
+	return findCall(statements, "pg_advisory_xact_lock", "pg_advisory_xact_lock_shared",
+		"pg_try_advisory_xact_lock", "pg_try_advisory_xact_lock_shared") != ""
+}
+
 // findCall returns the first of the functions that a statement calls, in lowercase, or "".
 func findCall(statements []Statement, functions ...string) string {
 	for _, s := range statements {
