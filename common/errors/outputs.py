@@ -150,31 +150,51 @@ def go_flag(retryable):
     return "retryable" if retryable else "permanent"
 
 
+def go_code(entry):
+    """Returns the name of the constant for a code."""
+    return "Code" + pascal_case("_".join(re.findall(r"[a-z0-9]+", entry.name.lower().replace("'", ""))))
+
+
+def go_aligned(rows):
+    """Yields the lines of a block with two columns, aligned as gofmt does."""
+    width = max(len(left) for left, _ in rows)
+    for left, right in rows:
+        yield f"\t{left:{width}} {right}"
+
+
 def go(catalog):
     yield f"// {NOTICE}\n\npackage errs\n"
+
+    yield "// The codes of the SDKs, by the names of their entries in the catalog.\nconst ("
+    sdk_entries = [entry for entry in catalog.entries if entry.code.startswith("VOW-5")]
+    yield from go_aligned([(go_code(entry), f"= {quote(entry.code)}") for entry in sdk_entries])
+    yield ")\n"
 
     yield "var ("
     for error in catalog.errors_of("go"):
         is_generic = error.error_class in ("error", "service_error")
         error_class = "nil" if is_generic else "Err" + pascal_case(error.error_class)
-        fields = [error.code[4:], error_class, go_flag(error.retryable), pascal_case(error.outcome)]
+        fields = [quote(error.code), error_class, go_flag(error.retryable), pascal_case(error.outcome)]
         yield f"\t{pascal_case(error.id)} = define({comma_separated(fields)},"
         yield f"\t\t{go_format(error.message['go'])},"
         yield f"\t\t{go_format(error.remedy['go'])})"
     yield ")\n"
 
+    yield "// VerdictCodes maps each verdict that is a failure to its code, for a response without a reason."
+    yield "var VerdictCodes = map[string]string{"
+    yield from go_aligned([(f"{quote(verdict)}:", f"{quote(code)},") for verdict, code in VERDICT_CODES.items()])
+    yield "}\n"
+
     yield "// Reasons maps the reason of a verdict to its error."
-    yield "var Reasons = map[string]struct {\n\tCode      int\n\tRetryable bool\n}{"
-    width = max(len(reason.name) for reason in catalog.reasons())
-    for reason in catalog.reasons():
-        padding = " " * (width - len(reason.name))  # as gofmt aligns the values
-        yield f"\t{quote(reason.name)}: {padding}{{{reason.code[4:]}, {go_flag(reason.retryable)}}},"
+    yield "var Reasons = map[string]struct {\n\tCode      string\n\tRetryable bool\n}{"
+    yield from go_aligned([(f"{quote(reason.name)}:", f"{{{quote(reason.code)}, {go_flag(reason.retryable)}}},")
+                           for reason in catalog.reasons()])
     yield "}\n"
 
     yield "// MySQLErrors maps the error numbers of MySQL and MariaDB to errors. The last entry covers all others."
     yield "var MySQLErrors = []struct {\n\tNumbers []int\n\tTemplate\n}{"
     for error in catalog.mysql_errors:
-        fields = [error.code[4:], "nil", go_flag(error.retryable), "RolledBack"]
+        fields = [quote(error.code), "nil", go_flag(error.retryable), "RolledBack"]
         message = "{} failed: " + error.cause["go"] + " ({})"
         yield f"\t{{[]int{{{comma_separated(error.numbers)}}}, define({comma_separated(fields)},"
         yield f"\t\t{go_format(message)},"
@@ -294,6 +314,12 @@ def typescript(catalog):
         template = typescript_template(error.code, error.error_class, error.outcome, error.retryable,
                                        error.message["typescript"], error.remedy["typescript"])
         yield f"  {name}: {template},"
+    yield "};\n"
+
+    yield "/** The code of each verdict that is a failure, for a response without a reason. */"
+    yield "export const verdictCodes = {"
+    for verdict, code in VERDICT_CODES.items():
+        yield f"  {verdict}: {quote(code)},"
     yield "};\n"
 
     yield "/** Returns the error for an error number of MySQL. */"

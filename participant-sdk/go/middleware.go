@@ -249,7 +249,7 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 // which the caller should then log. The remedy of a misuse remains, for the developer. Only the adapters of
 // protocols use this method.
 func (p *Problem) Redact(err error) bool {
-	if chosenProblem(err) != nil || p.Code == "VOW-5008" {
+	if chosenProblem(err) != nil || p.Code == errs.CodeMissingContext {
 		return false
 	}
 

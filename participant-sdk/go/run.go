@@ -155,7 +155,7 @@ func (t *transaction) willRetry(err error) bool {
 	}
 
 	// Retries would occupy the caller for the whole outage of the coordinator.
-	return errs.As[*Error](err).Code != "VOW-5001"
+	return errs.As[*Error](err).Code != errs.CodeNoCoordinator
 }
 
 // canRetry is false after an unknown outcome, because that attempt may have committed.

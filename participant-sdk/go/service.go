@@ -35,7 +35,7 @@ type Problem struct {
 }
 
 func (p *Problem) Error() string {
-	if p.Code == "VOW-5008" { // the call bypassed the SDK, so no Error shows the remedy
+	if p.Code == errs.CodeMissingContext { // the call bypassed the SDK, so no Error shows the remedy
 		return p.Code + ": " + p.Detail + "; " + p.Remedy
 	}
 	return p.Detail
@@ -96,9 +96,9 @@ func ProblemOf(ctx context.Context, err error) *Problem {
 // statusOf returns the HTTP status for an error of the SDK.
 func statusOf(e *Error) int {
 	switch {
-	case e.Code == "VOW-5008":
+	case e.Code == errs.CodeMissingContext:
 		return http.StatusBadRequest
-	case e.Code == "VOW-5063":
+	case e.Code == errs.CodeUntrustedCaller:
 		return http.StatusForbidden
 	case e.Is(ErrUnavailable) || e.Outcome == Unknown:
 		return http.StatusServiceUnavailable

@@ -173,6 +173,16 @@ export const errors = {
     "no work has run; see the server's message"),
 };
 
+/** The code of each verdict that is a failure, for a response without a reason. */
+export const verdictCodes = {
+  rolled_back: "VOW-2101",
+  forgotten: "VOW-2004",
+  wrong_cluster: "VOW-2010",
+  denied: "VOW-2013",
+  overloaded: "VOW-3003",
+  invalid: "VOW-3004",
+};
+
 /** Returns the error for an error number of MySQL. */
 export function mysqlError(number: number) {
   if ([1020].includes(number)) return define<[unknown, unknown]>("VOW-5023", "error", "rolled_back", true,

@@ -156,7 +156,7 @@ func IsMissingTable(err error) bool {
 func IsApplicationError(err error) bool {
 	// These errors replace the driver's.
 	for _, t := range []errs.Template{errs.PgEndedByApplication, errs.DuplicateBranch, errs.BadOptions} {
-		if e := errs.As[*errs.Error](err); e != nil && e.Code == fmt.Sprint("VOW-", t.Code) {
+		if e := errs.As[*errs.Error](err); e != nil && e.Code == t.Code {
 			return true
 		}
 	}

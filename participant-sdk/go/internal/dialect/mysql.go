@@ -159,7 +159,10 @@ func MySQLTemplate(n int) errs.Template {
 	return errs.MySQLErrors[len(errs.MySQLErrors)-1].Template
 }
 
-func (mysql) IsLost(err error) bool      { return MySQLTemplate(MySQLNumber(err)).Code == 5230 }
+func (mysql) IsLost(err error) bool {
+	return MySQLTemplate(MySQLNumber(err)).Code == errs.CodeDatabaseConnectionFailed
+}
+
 func (mysql) IsTransient(err error) bool { return MySQLTemplate(MySQLNumber(err)).Retryable }
 
 func (mysql) Wrap(op Operation, subject string, err error) error {
@@ -238,11 +241,11 @@ func (m mysql) CheckSettings(ctx context.Context, conn *sqlconn.Conn, o CheckOpt
 // CheckMySQL returns the first finding that applies to the settings and is not ignored.
 func CheckMySQL(name string, settings map[string]string, recoverErr error, ignored []string) error {
 	for _, finding := range mysqlFindings(settings, recoverErr) {
-		if !finding.applies || slices.Contains(ignored, fmt.Sprint("VOW-", finding.code)) {
+		if !finding.applies || slices.Contains(ignored, finding.code) {
 			continue
 		}
 
-		if finding.code != readOnlyFinding { // the pools reject a read-only server in any case
+		if finding.code != errs.CodeDatabaseReadOnly { // the pools reject a read-only server in any case
 			finding.remedy += "; or accept the risk by adding this code to DBOptions.IgnoredFindings"
 		}
 		t := errs.Template{
@@ -259,12 +262,10 @@ func CheckMySQL(name string, settings map[string]string, recoverErr error, ignor
 
 // mysqlFinding is a setting that would make prepared transactions unsafe.
 type mysqlFinding struct {
-	code            int
+	code            string
 	applies         bool
 	problem, remedy string
 }
-
-const readOnlyFinding = 5133
 
 func mysqlFindings(settings map[string]string, recoverErr error) []mysqlFinding {
 	version := settings["version"]
@@ -272,19 +273,19 @@ func mysqlFindings(settings map[string]string, recoverErr error) []mysqlFinding 
 	flush := settings["innodb_flush_log_at_trx_commit"]
 
 	return []mysqlFinding{
-		{5130, isOldMySQL(version),
+		{errs.CodeDatabaseVersionUnsupported, isOldMySQL(version),
 			"server version " + version + " rolls back prepared transactions on disconnect",
 			"upgrade to MariaDB 10.5 or MySQL 5.7.7, or later"},
-		{5131, settings["wsrep_on"] == "ON",
+		{errs.CodeGaleraOrGroupReplication, settings["wsrep_on"] == "ON",
 			"the server is a node of a Galera cluster (wsrep_on), which does not replicate prepared transactions",
 			"use a server outside the cluster, with standard replication"},
-		{readOnlyFinding, isReadOnly,
+		{errs.CodeDatabaseReadOnly, isReadOnly,
 			"the server is read_only and may be a replica",
 			"connect to the primary, or SET GLOBAL read_only = 0"},
-		{5132, flush != "1",
+		{errs.CodeCommitsNotDurable, flush != "1",
 			"innodb_flush_log_at_trx_commit is " + flush + ": a power failure can lose prepared transactions",
 			"SET GLOBAL innodb_flush_log_at_trx_commit = 1, and update the server's configuration file"},
-		{5138, recoverErr != nil,
+		{errs.CodeCannotListPreparedTransactions, recoverErr != nil,
 			fmt.Sprintf("this user is not allowed to list prepared transactions (XA RECOVER: %v)", recoverErr),
 			"on MySQL 8: GRANT XA_RECOVER_ADMIN ON *.* TO the user"},
 	}

@@ -97,14 +97,14 @@ const retryable, permanent = true, false
 
 // Template is an entry of the error catalog.
 type Template struct {
-	Code            int
+	Code            string
 	Class           error
 	Retryable       bool
 	Outcome         Outcome
 	Message, Remedy string
 }
 
-func define(code int, class error, retryable bool, outcome Outcome, message, remedy string) Template {
+func define(code string, class error, retryable bool, outcome Outcome, message, remedy string) Template {
 	return Template{code, class, retryable, outcome, message, remedy}
 }
 
@@ -113,7 +113,7 @@ func define(code int, class error, retryable bool, outcome Outcome, message, rem
 func (t Template) With(details ...any) *Error {
 	n := strings.Count(t.Message, "%v")
 	e := &Error{
-		Code:      fmt.Sprint("VOW-", t.Code),
+		Code:      t.Code,
 		Message:   fmt.Sprintf(t.Message, details[:n]...),
 		Remedy:    fmt.Sprintf(t.Remedy, details[n:]...),
 		Outcome:   t.Outcome,

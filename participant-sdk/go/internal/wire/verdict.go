@@ -2,7 +2,6 @@ package wire
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"vow.invalid/vow/internal/errs"
@@ -27,17 +26,18 @@ func (v Verdict) String() string {
 
 // IsFinal reports whether repeating the request would not change the verdict.
 func (v Verdict) IsFinal() bool {
-	_, isRejected := verdictCodes[v.Verdict]
-	return v.IsOutcome() || v.Verdict == "accepted" || isRejected
+	return v.IsOutcome() || v.Verdict == "accepted" || v.isRejection()
+}
+
+// isRejection reports whether the coordinator has rejected the request, which says nothing about the outcome.
+func (v Verdict) isRejection() bool {
+	return slices.Contains([]string{"overloaded", "invalid", "denied", "wrong_cluster"}, v.Verdict)
 }
 
 // IsOutcome reports whether the verdict shows that the transaction has ended.
 func (v Verdict) IsOutcome() bool {
 	return slices.Contains([]string{"committed", "rolled_back", "nothing_to_commit", "forgotten"}, v.Verdict)
 }
-
-// verdictCodes has the error codes of the verdicts that reject a request.
-var verdictCodes = map[string]int{"overloaded": 3003, "invalid": 3004, "denied": 2013, "wrong_cluster": 2010}
 
 // AsError returns the error for a transaction that is not known to have committed.
 func (v Verdict) AsError(name string, outcome errs.Outcome) *errs.Error {
@@ -46,20 +46,24 @@ func (v Verdict) AsError(name string, outcome errs.Outcome) *errs.Error {
 
 	// The reason has a more specific code than the verdict.
 	if outcome == errs.RolledBack {
-		t.Code = cmp.Or(reason.Code, verdictCodes[v.Verdict], 2101)
+		verdict := "rolled_back"
+		if v.isRejection() {
+			verdict = v.Verdict
+		}
+		t.Code = cmp.Or(reason.Code, errs.VerdictCodes[verdict])
 		t.Class = errs.ErrRolledBack
 		t.Retryable = reason.Retryable || v.Verdict == "overloaded"
 		t.Message = "'%v' was not committed: %v"
 	} else {
-		t.Code = 2008
+		t.Code = errs.InDoubt.Code
 		if v.Verdict == "forgotten" {
-			t.Code = cmp.Or(reason.Code, 2004)
+			t.Code = cmp.Or(reason.Code, errs.VerdictCodes[v.Verdict])
 		}
 		t.Class = errs.ErrOutcomeUnknown
 		t.Message = "the outcome of '%v' is unknown: the last response was %v"
 		t.Remedy = "do not retry; call Client.WaitForOutcome to get the outcome; "
 	}
 
-	t.Remedy += fmt.Sprintf("see `vow explain VOW-%d`", t.Code)
+	t.Remedy += "see `vow explain " + t.Code + "`"
 	return t.With(name, v)
 }

@@ -3,9 +3,15 @@ import { describe, type VowError } from "../errors.js";
 import { ignore } from "../time.js";
 import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.js";
 
+// The error numbers of MySQL that the SDK distinguishes.
+const NULL_VALUE = 1048;
+const DUPLICATE_KEY = 1062;
 const NO_SUCH_TABLE = 1146;
 const LOCK_WAIT_TIMEOUT = 1205;
 const READ_ONLY = [1290, 1836];
+const UNKNOWN_BRANCH = 1397;
+const WRONG_BRANCH_STATE = 1399;
+const BRANCH_ROLLED_BACK = 1402;
 const CONNECTION_LOST = 2013;
 
 /** The session's own settings wait in user variables, which costs no round trip. */
@@ -95,16 +101,16 @@ export class MysqlBranch extends Branch {
     const message = describe(error);
     const name = this.preparedName;
 
-    if (number === NO_SUCH_TABLE || (number === 1048 && message.includes("scope"))) {
+    if (number === NO_SUCH_TABLE || (number === NULL_VALUE && message.includes("scope"))) {
       return this.notRegistered();
     }
-    if (number === 1062) {
+    if (number === DUPLICATE_KEY) {
       return errors.duplicateBranch(this.preparation.branch);
     }
-    if (number === 1399 && message.includes("ROLLBACK ONLY")) {
-      return mysqlError(1402)(`preparing ${name}`, error);
+    if (number === WRONG_BRANCH_STATE && message.includes("ROLLBACK ONLY")) {
+      return mysqlError(BRANCH_ROLLED_BACK)(`preparing ${name}`, error);
     }
-    if (number === 1048 || number === 1397 || number === 1399) {
+    if (number === NULL_VALUE || number === UNKNOWN_BRANCH || number === WRONG_BRANCH_STATE) {
       return errors.mysqlSessionLeftBranch("XA PREPARE", name, number, error);
     }
     if (this.isInDoubt(error)) {

@@ -6,9 +6,19 @@ import { hasNowait } from "./statements.js";
 /** Fails if the application has swallowed an error, or has ended the transaction. */
 const NONCE = "pg_catalog.current_setting('vow.nonce')::bigint";
 
-const ABORTED = "25P02";
+// The SQLSTATEs that the SDK distinguishes.
+const FEATURE_NOT_SUPPORTED = "0A000";
+const INVALID_TEXT = "22P02";
+const NOT_NULL_VIOLATION = "23502";
+const UNIQUE_VIOLATION = "23505";
 const READ_ONLY = "25006";
+const ABORTED = "25P02";
+const UNDEFINED_OBJECT = "42704";
+const UNDEFINED_TABLE = "42P01";
+const OUT_OF_MEMORY = "53200";
+const WRONG_OBJECT_STATE = "55000";
 const LOCK_NOT_AVAILABLE = "55P03";
+
 const TRANSIENT = /^(?:08|57P|40|55P03|25006)/;
 /** The SDK's own statements are retried after these errors too. */
 const RETRYABLE = /^(?:53|57|58)/;
@@ -105,25 +115,28 @@ export class PostgresBranch extends Branch {
         "run a statement that may fail in your library's own transaction, which becomes a savepoint",
       );
     }
-    if ((state === "23502" && message.includes("scope")) || (state === "42P01" && message.includes("vow_"))) {
+    if (
+      (state === NOT_NULL_VIOLATION && message.includes("scope")) ||
+      (state === UNDEFINED_TABLE && message.includes("vow_"))
+    ) {
       return this.notRegistered();
     }
-    if (state === "23505" && message.includes("vow_xa")) {
+    if (state === UNIQUE_VIOLATION && message.includes("vow_xa")) {
       return errors.duplicateBranch(this.preparation.branch);
     }
-    if (state === "22P02" || (state === "42704" && message.includes("vow.nonce"))) {
+    if (state === INVALID_TEXT || (state === UNDEFINED_OBJECT && message.includes("vow.nonce"))) {
       return errors.postgresEndedByApplication(this.preparation.branch);
     }
     if (this.isInDoubt(error)) {
       return errors.postgresPrepareInDoubt(name, error);
     }
-    if (state === "55000" && !message.includes("session-level")) {
+    if (state === WRONG_OBJECT_STATE && !message.includes("session-level")) {
       return errors.postgresPrepareDisabled(name);
     }
-    if (state === "53200") {
+    if (state === OUT_OF_MEMORY) {
       return errors.postgresTooManyPrepared(name, error);
     }
-    if (state === "55000" || state === "0A000") {
+    if (state === WRONG_OBJECT_STATE || state === FEATURE_NOT_SUPPORTED) {
       return errors.postgresCannotBePrepared(name, error, "remove the statement that the server names");
     }
     return errors.postgresPrepareFailed(name, error).retryableIf(isRetryable(error));

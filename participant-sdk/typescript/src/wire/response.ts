@@ -1,4 +1,4 @@
-import { errors } from "../catalog.js";
+import { errors, verdictCodes } from "../catalog.js";
 import { define, type Outcome, type VowError } from "../errors.js";
 
 const REJECTIONS = ["overloaded", "invalid", "denied", "wrong_cluster"] as const;
@@ -32,8 +32,15 @@ export interface Body {
 }
 
 const REJECTED = "the coordinator rejected '{}': {}";
-const overloaded = define("VOW-3003", "rolled_back", "rolled_back", true, REJECTED, "retry later, or add capacity");
-const invalid = define("VOW-3004", "rolled_back", "rolled_back", false, REJECTED, "correct the request");
+const overloaded = define(
+  verdictCodes.overloaded,
+  "rolled_back",
+  "rolled_back",
+  true,
+  REJECTED,
+  "retry later, or add capacity",
+);
+const invalid = define(verdictCodes.invalid, "rolled_back", "rolled_back", false, REJECTED, "correct the request");
 
 /** The result of a request to the coordinator. A rejection by status, and the lack of a response, are verdicts too. */
 export class Response {
@@ -92,7 +99,7 @@ export class Response {
 
   /** Returns the error of a failed verdict or a rejection. */
   toError(name: string): VowError {
-    const { code, retryable = false, remedy = "" } = this.body;
+    const { code, reason, retryable = false, remedy = "" } = this.body;
     if (code === undefined) {
       const create =
         this.verdict === "denied" ? errors.accessDenied : this.verdict === "overloaded" ? overloaded : invalid;
@@ -103,7 +110,7 @@ export class Response {
       this.verdict === "forgotten"
         ? define(code, "outcome_unknown", "unknown", false, "the outcome of '{}' is unknown: {}", "{}")
         : define(code, "rolled_back", "rolled_back", retryable, "'{}' was not committed: {}", "{}");
-    return create(name, this.describe(), code === "VOW-2102" ? errors.deadlinePassed.remedy : remedy);
+    return create(name, this.describe(), reason === "deadline_exceeded" ? errors.deadlinePassed.remedy : remedy);
   }
 }
 
