@@ -56,7 +56,7 @@ func (b *branch) abort(ctx context.Context) {
 
 // release ends the use of the branch, and rolls it back if it is active. finishedBy is the action that finished it,
 // which the caller reports, or unfinished.
-func (b *branch) release(finishedBy string) {
+func (b *branch) release(finishedBy wire.Action) {
 	if b.isActive() {
 		b.active.Drop()
 		b.active = nil
@@ -74,7 +74,7 @@ func (b *branch) release(finishedBy string) {
 }
 
 // finish commits or rolls back the branch, and releases it.
-func (b *branch) finish(ctx context.Context, action, traceparent string) (err error) {
+func (b *branch) finish(ctx context.Context, action wire.Action, traceparent string) (err error) {
 	r := b.resource
 
 	// A branch that is not prepared can only roll back, on its own connection. abort also releases it.
@@ -91,15 +91,15 @@ func (b *branch) finish(ctx context.Context, action, traceparent string) (err er
 	case err != nil:
 		err = reassign{err}
 	case b.IsBarrier():
-		err = b.finishBarrierIsolated(ctx, action == "commit")
+		err = b.finishBarrierIsolated(ctx, action == wire.Commit)
 	case r.db.XAError != nil:
 		err = reassign{r.db.XAError}
 	default:
-		err = r.db.FinishPrepared(ctx, b.BranchID, action == "commit", b.isFromListing)
+		err = r.db.FinishPrepared(ctx, b.BranchID, action == wire.Commit, b.isFromListing)
 	}
 
 	outcome := RolledBack
-	if action == "commit" {
+	if action == wire.Commit {
 		outcome = Committed
 	}
 	span.set("vow.resource", r.name).end(b.XID, err, outcome, "failed")
@@ -117,7 +117,7 @@ func (b *branch) finish(ctx context.Context, action, traceparent string) (err er
 }
 
 // finishAndReport is like finish, and reports a success to the leader after at most the delay.
-func (b *branch) finishAndReport(ctx context.Context, action string, delay time.Duration) error {
+func (b *branch) finishAndReport(ctx context.Context, action wire.Action, delay time.Duration) error {
 	err := b.finish(ctx, action, "")
 	if err == nil {
 		b.resource.client.cluster.Report(wire.Report{BranchID: b.BranchID, Action: action, Completed: true}, delay)

@@ -15,13 +15,13 @@ import (
 const maxRemembered = 4096 // finished branches in one generation
 
 // unfinished is the action with which a branch is released while its phase two is still open.
-const unfinished = ""
+const unfinished wire.Action = ""
 
 // branchTable keeps commands away from the branches that this process is working on.
 type branchTable struct {
 	mu              sync.Mutex
 	inUse           map[string]*wire.Command // by prepared name, with the command that waits for the release
-	finished, older map[string]string        // two generations of the action that finished each branch
+	finished, older map[string]wire.Action   // two generations of the action that finished each branch
 }
 
 // claim marks a branch as in use, and reports whether it was free. Otherwise a non-nil waiter runs after the
@@ -52,14 +52,14 @@ func (t *branchTable) isInUse(name string) bool {
 	return used
 }
 
-func (t *branchTable) wasFinished(name, action string) bool {
+func (t *branchTable) wasFinished(name string, action wire.Action) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.finished[name] == action || t.older[name] == action
 }
 
 // release marks a branch as free, remembers how it was finished, and returns the command that waited for it.
-func (t *branchTable) release(name, finishedBy string) *wire.Command {
+func (t *branchTable) release(name string, finishedBy wire.Action) *wire.Command {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -69,7 +69,7 @@ func (t *branchTable) release(name, finishedBy string) *wire.Command {
 	if finishedBy != unfinished {
 		if t.finished == nil || len(t.finished) == maxRemembered {
 			t.older = t.finished
-			t.finished = map[string]string{}
+			t.finished = map[string]wire.Action{}
 		}
 		t.finished[name] = finishedBy
 	}
@@ -88,6 +88,9 @@ func (c *Client) startOnce(key string, cmd *wire.Command, run func(*wire.Command
 	return true
 }
 
+// workKey returns the key under which the repetitions of a command for a branch or a step run only once.
+func workKey(cmd *wire.Command) string { return cmd.Key() + " " + string(cmd.Action) }
+
 func (c *Client) servedNames() (resources, steps, sagas []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -95,7 +98,7 @@ func (c *Client) servedNames() (resources, steps, sagas []string) {
 }
 
 func (c *Client) receive(s *session.Session, cmd *wire.Command) bool {
-	if cmd.Action != "run_saga" {
+	if cmd.Action != wire.RunSaga {
 		return c.dispatch(cmd)
 	}
 
@@ -113,14 +116,14 @@ func (c *Client) dispatch(cmd *wire.Command) bool {
 	}
 
 	switch cmd.Action {
-	case "execute_step", "compensate_step":
-		return c.startOnce(cmd.Key()+" "+cmd.Action, cmd, c.runStep)
-	case "prepare":
-		return c.startOnce(cmd.Key()+" "+cmd.Action, cmd, c.prepareShared)
-	case "commit", "rollback":
+	case wire.ExecuteStep, wire.CompensateStep:
+		return c.startOnce(workKey(cmd), cmd, c.runStep)
+	case wire.Prepare:
+		return c.startOnce(workKey(cmd), cmd, c.prepareShared)
+	case wire.Commit, wire.Rollback:
 		return c.startPhaseTwo(cmd, name)
 	default:
-		c.decline(cmd, "this SDK does not support the command "+cmd.Action)
+		c.decline(cmd, "this SDK does not support the command "+string(cmd.Action))
 		return false
 	}
 }
@@ -128,8 +131,8 @@ func (c *Client) dispatch(cmd *wire.Command) bool {
 // startPhaseTwo reports whether it started to commit or roll back the branch with this prepared name.
 func (c *Client) startPhaseTwo(cmd *wire.Command, name string) bool {
 	// The nonce 0 denotes a shared branch that has not voted.
-	if cmd.Action == "rollback" && cmd.Nonce == 0 {
-		return c.startOnce(cmd.Key()+" "+cmd.Action, cmd, func(cmd *wire.Command) {
+	if cmd.Action == wire.Rollback && cmd.Nonce == 0 {
+		return c.startOnce(workKey(cmd), cmd, func(cmd *wire.Command) {
 			c.cluster.Report(resultOf(cmd, c.dropShared(cmd)), session.NoDelay)
 		})
 	}
@@ -151,7 +154,7 @@ func (c *Client) startPhaseTwo(cmd *wire.Command, name string) bool {
 	b := &branch{BranchID: cmd.BranchID, resource: r}
 	c.workers.Go(func() {
 		err := b.finish(c.ctx, cmd.Action, cmd.Traceparent)
-		if cmd.Action == "commit" {
+		if cmd.Action == wire.Commit {
 			c.cluster.ReportUrgently(resultOf(cmd, err))
 		} else {
 			c.cluster.Report(resultOf(cmd, err), session.NoDelay)

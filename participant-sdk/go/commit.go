@@ -29,7 +29,7 @@ func (t *transaction) prepare(ctx context.Context) error {
 			return nil
 		}
 		if time.Now().After(t.deadline) {
-			return errs.DeadlinePassed.With(b.resource.name, "prepare")
+			return errs.DeadlinePassed.With(b.resource.name, wire.Prepare)
 		}
 
 		ctx, span := t.client.startSpan(ctx, "vow.prepare", "")
@@ -42,7 +42,7 @@ func (t *transaction) prepare(ctx context.Context) error {
 // rollBack ends a transaction whose own branches have not voted.
 func (t *transaction) rollBack(ctx context.Context, cause error) {
 	// Best effort: if a rollback fails, recovery rolls the branch back.
-	_ = inParallel(t.branches, func(b *branch) error { return b.finish(ctx, "rollback", "") })
+	_ = inParallel(t.branches, func(b *branch) error { return b.finish(ctx, wire.Rollback, "") })
 
 	// Notify the leader, because the called services may have voted, and would otherwise hold their locks
 	// until the deadline. For a registered transaction, abort does that.
@@ -163,13 +163,13 @@ func (t *transaction) requestCommit(ctx context.Context, body wire.Object) error
 	// must stay prepared, because the transaction may have committed. Without a request, run cleans up.
 	if err != nil {
 		if t.state == committing && errs.OutcomeOf(err) == RolledBack {
-			t.execute(ctx, "rollback")
+			t.execute(ctx, wire.Rollback)
 		}
 		return err
 	}
 
 	// Commit the own branches, and wait for any others, so that the caller can read its own writes.
-	allFinished := t.execute(ctx, "commit")
+	allFinished := t.execute(ctx, wire.Commit)
 	isConfirmed := wait > 0 && v.Unfinished == 0 // without a wait, a follower of 0.1.0 does not count the branches
 	if !allFinished || (len(t.remote) > 0 && !isConfirmed) || t.registered {
 		t.awaitConfirmation(ctx, body)
@@ -233,7 +233,7 @@ func (t *transaction) awaitConfirmation(ctx context.Context, body wire.Object) {
 }
 
 // execute applies a final verdict to the own branches, and reports whether it finished all of them.
-func (t *transaction) execute(ctx context.Context, action string) bool {
+func (t *transaction) execute(ctx context.Context, action wire.Action) bool {
 	delay := session.ReportDelay
 	if t.sagas != nil {
 		delay = session.NoDelay // the sagas wait for the branches

@@ -113,7 +113,7 @@ func (t *transaction) register(ctx context.Context, b *branch) error {
 	v, err := t.client.cluster.SendVote(ctx, t.xid, b.preparedVote())
 	if v.Verdict == "rolled_back" {
 		// Best effort: if the rollback fails, recovery rolls the branch back.
-		_ = b.finishAndReport(context.WithoutCancel(ctx), "rollback", session.ReportDelay)
+		_ = b.finishAndReport(context.WithoutCancel(ctx), wire.Rollback, session.ReportDelay)
 	} else {
 		t.mayHaveRegistered.Store(true)
 	}

@@ -209,7 +209,7 @@ func (r *Resource) serve() {
 }
 
 // finishListed finishes a branch that recovery has found, unless it is in use.
-func (r *Resource) finishListed(ctx context.Context, id wire.BranchID, action string) (attempted bool, err error) {
+func (r *Resource) finishListed(ctx context.Context, id wire.BranchID, action wire.Action) (attempted bool, err error) {
 	if !r.client.branches.claim(id.String(), nil) {
 		return false, nil
 	}

@@ -367,7 +367,7 @@ func (t *transaction) vote(ctx context.Context) error {
 		return t.checkAccepted(t.client.cluster.SendVote(voting, t.xid, b.preparedVote()))
 	})
 	if errors.Is(err, ErrRolledBack) {
-		t.execute(ctx, "rollback")
+		t.execute(ctx, wire.Rollback)
 	}
 	return err
 }

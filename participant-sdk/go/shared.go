@@ -281,7 +281,7 @@ func (c *Client) prepareShared(cmd *wire.Command) {
 		s.release(unfinished)
 		s.put()
 		if v.Verdict == "rolled_back" {
-			c.dispatch(&wire.Command{BranchID: s.BranchID, Action: "rollback", Resource: cmd.Resource})
+			c.dispatch(&wire.Command{BranchID: s.BranchID, Action: wire.Rollback, Resource: cmd.Resource})
 		}
 	}
 }

@@ -134,7 +134,7 @@ func (c *Client) runStep(cmd *wire.Command) {
 		switch {
 		case h.execute == nil:
 			return reassign{errs.StepUnknown.With(cmd.Resource)}
-		case cmd.Action == "compensate_step":
+		case cmd.Action == wire.CompensateStep:
 			outcome = "compensated"
 			return h.runCompensation(ctx, cmd)
 		}
@@ -151,7 +151,7 @@ func (c *Client) runStep(cmd *wire.Command) {
 		err = nil
 	case err == nil && outcome == "completed":
 		result.Output = outputJSON(output)
-	case errs.As[*refusal](err) != nil && cmd.Action == "execute_step" && cmd.Step.MayRefuse:
+	case errs.As[*refusal](err) != nil && cmd.Action == wire.ExecuteStep && cmd.Step.MayRefuse:
 		result.Refused = true
 		failure = "refused"
 	case err != nil && c.ctx.Err() == nil:

@@ -121,7 +121,7 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 	// Cancel the branch if its commit got no response, because the row may exist.
 	if reachedCommit && errs.OutcomeOf(failure) == Unknown {
 		// Best effort: if the cancel fails, recovery cancels the branch.
-		_ = b.finish(context.WithoutCancel(ctx), "rollback", "")
+		_ = b.finish(context.WithoutCancel(ctx), wire.Rollback, "")
 		return errs.TryInDoubt.With(b.Branch, failure)
 	}
 	return failure

@@ -293,7 +293,7 @@ func (t *transaction) adopt(ctx context.Context, b *branch, err error) error {
 	})
 	if late != nil && err == nil {
 		// Best effort: if the rollback fails, recovery rolls the branch back.
-		_ = b.finish(context.WithoutCancel(ctx), "rollback", "")
+		_ = b.finish(context.WithoutCancel(ctx), wire.Rollback, "")
 	}
 	return late
 }

@@ -231,7 +231,7 @@ func (s *scanner) releaseSteps(ctx context.Context, sagas []found) (released, ke
 
 	var finished []string
 	for i, resolution := range response.Resolutions[:min(len(sagas), len(response.Resolutions))] {
-		if resolution.Action == "delete_rows" {
+		if resolution.Action == wire.DeleteRows {
 			finished = append(finished, sagas[i].Name)
 		}
 	}

@@ -46,8 +46,14 @@ type outboxReport struct {
 	Error        string `json:"error,omitempty"`
 }
 
+// resolution is the leader's response about one listed branch.
+type resolution struct {
+	Action  wire.Action
+	Message string
+}
+
 type resolutions struct {
-	Resolutions    []struct{ Action, Message string }
+	Resolutions    []resolution
 	KeepRows       bool  `json:"keep_rows"`
 	FinishedBefore int64 `json:"finished_before"`
 	WantsTableID   bool  `json:"wants_table_id"`
@@ -64,7 +70,7 @@ type Options struct {
 	// Supports reports whether the process can finish the barrier rows of this kind and action.
 	Supports func(kind, action string) bool
 	// Finish commits or rolls back a branch and reports that to the leader, unless the branch is in use.
-	Finish func(ctx context.Context, id wire.BranchID, action string) (attempted bool, err error)
+	Finish func(ctx context.Context, id wire.BranchID, action wire.Action) (attempted bool, err error)
 }
 
 // scanner is the state that recovery keeps between the scans of a database.
@@ -312,7 +318,7 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 		// Execute the resolutions, which are in the order of the page.
 		for i := range min(len(batch), len(response.Resolutions)) {
 			name, resolution := batch[i].Name, response.Resolutions[i]
-			if resolution.Action == "needs_operator" {
+			if resolution.Action == wire.NeedsOperator {
 				s.Log.Warn("a branch needs an operator", "branch", name, "message", resolution.Message)
 			}
 
@@ -335,9 +341,9 @@ func (s *scanner) resolveAll(ctx context.Context, branches []found, tableID int6
 }
 
 // finishListed commits or rolls back a branch of the listing. It skips other actions, and branches in use.
-func (s *scanner) finishListed(ctx context.Context, name, action string) (attempted bool, err error) {
+func (s *scanner) finishListed(ctx context.Context, name string, action wire.Action) (attempted bool, err error) {
 	id, valid := wire.ParsePreparedName(name)
-	if !valid || (action != "commit" && action != "rollback") {
+	if !valid || (action != wire.Commit && action != wire.Rollback) {
 		return false, nil
 	}
 	return s.options.Finish(ctx, id, action)

@@ -49,12 +49,37 @@ type Vote struct {
 	Enlistment uint64 `json:"enlistment,string,omitempty"` // of a shared branch
 }
 
+// Action is the instruction in a command, or in the resolution of a branch that recovery has listed. A later
+// coordinator may send others.
+type Action string
+
+// The actions of commands and resolutions.
+const (
+	Commit   Action = "commit"
+	Rollback Action = "rollback"
+)
+
+// The actions of commands alone.
+const (
+	Prepare        Action = "prepare"
+	ExecuteStep    Action = "execute_step"
+	CompensateStep Action = "compensate_step"
+	RunSaga        Action = "run_saga"
+)
+
+// The actions of resolutions alone.
+const (
+	NeedsOperator Action = "needs_operator"
+	DeleteRows    Action = "delete_rows"
+)
+
 // Command is an instruction from the leader.
 type Command struct {
 	BranchID
-	Action, Resource, Traceparent string
-	Step                          StepTask
-	Run                           RunTask
+	Action                Action
+	Resource, Traceparent string
+	Step                  StepTask
+	Run                   RunTask
 }
 
 // StepTask is the step that a command executes or compensates.
@@ -75,7 +100,7 @@ type RunTask struct {
 // Report is the result of a command.
 type Report struct {
 	BranchID
-	Action    string          `json:"action"`
+	Action    Action          `json:"action"`
 	Completed bool            `json:"completed"`
 	Error     string          `json:"error,omitempty"`
 	Reassign  bool            `json:"reassign,omitempty"`
