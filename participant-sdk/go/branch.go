@@ -33,7 +33,7 @@ func (b *branch) begin(ctx context.Context, deadline time.Time) (err error) {
 	}
 
 	b.access = b.active.OpenAccess()
-	b.resource.client.branches.claim(b.BranchID.String(), nil) // cannot fail, because the nonce is new
+	b.resource.process.branches.claim(b.BranchID.String(), nil) // cannot fail, because the nonce is new
 	return nil
 }
 
@@ -66,10 +66,9 @@ func (b *branch) release(finishedBy wire.Action) {
 	}
 	b.released = true
 
-	c := b.resource.client
-	waiter := c.branches.release(b.BranchID.String(), finishedBy)
+	waiter := b.resource.process.branches.release(b.BranchID.String(), finishedBy)
 	if waiter != nil && finishedBy == unfinished {
-		c.dispatch(waiter)
+		waiter()
 	}
 }
 
@@ -86,7 +85,7 @@ func (b *branch) finish(ctx context.Context, action wire.Action, traceparent str
 	}
 
 	// Run phase two. Without support for xa, leave an xa branch to another process of the resource.
-	ctx, span := r.client.startSpan(ctx, "vow.phase_two", traceparent)
+	ctx, span := r.process.startSpan(ctx, "vow.phase_two", traceparent)
 	switch err = r.Ready(ctx); {
 	case err != nil:
 		err = reassign{err}
@@ -111,7 +110,7 @@ func (b *branch) finish(ctx context.Context, action wire.Action, traceparent str
 	}
 	b.release(unfinished)
 	if err != database.ErrUnproven {
-		r.client.log.WarnContext(ctx, "cannot finish a branch yet", "action", action, "error", err)
+		r.process.log.WarnContext(ctx, "cannot finish a branch yet", "action", action, "error", err)
 	}
 	return err
 }
@@ -120,7 +119,7 @@ func (b *branch) finish(ctx context.Context, action wire.Action, traceparent str
 func (b *branch) finishAndReport(ctx context.Context, action wire.Action, delay time.Duration) error {
 	err := b.finish(ctx, action, "")
 	if err == nil {
-		b.resource.client.cluster.Report(wire.Report{BranchID: b.BranchID, Action: action, Completed: true}, delay)
+		b.resource.process.cluster.Report(wire.Report{BranchID: b.BranchID, Action: action, Completed: true}, delay)
 	}
 	return err
 }

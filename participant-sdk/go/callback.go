@@ -26,7 +26,7 @@ func localOf(ctx context.Context) *local {
 // retries. Use it for [Resource.Once] and [Resource.Publish] in work that involves no other database or
 // service, and for a write under [Resource.Fence] on a database without xa.
 func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) error {
-	if localOf(ctx) != nil || transactionOf(ctx) != nil || snapshotOf(ctx) != nil {
+	if hasWork(ctx) {
 		return errs.Nested.With("a local transaction")
 	}
 

@@ -56,28 +56,35 @@ type Config struct {
 	Rehearse func(name string, attempt func())
 }
 
+// process is the part of a [Client] that all its features share.
+type process struct {
+	tracing
+	config  Config
+	log     *slog.Logger
+	cluster *session.Client
+	workers *async.Group
+	ctx     context.Context // ends with Close
+
+	resourceNames func() []string // returns the sorted names of the databases that it serves
+
+	branches branchTable
+	shared   sync.Map // the *sharedBranch of each branch key
+	served   sync.Map // each servedPath, until its deadline
+	warned   sync.Map // the keys of warnOnce
+
+	mu    sync.Mutex // guards the maps below, and Client.resources
+	steps map[string]func(*wire.Command)
+	sagas map[string]func(*session.Session, *wire.Command) // each receives the session of its command
+}
+
 // Client is the connection of a process to a cluster. Until it is closed, it finishes branches, recovers
 // abandoned ones, and runs saga steps in the background.
 type Client struct {
-	config    Config
-	log       *slog.Logger
-	cluster   *session.Client
-	workers   *async.Group
-	ctx       context.Context // ends with Close
-	closeOnce sync.Once
-
-	branches branchTable
-	running  sync.Map      // the keys of the steps and sagas in progress
-	shared   sync.Map      // the *sharedBranch of each branch key
-	served   sync.Map      // each servedPath, until its deadline
-	warned   sync.Map      // the keys of warnOnce
-	leasing  chan struct{} // held while a lease is being opened
-
-	mu        sync.Mutex // guards the fields below, and the mutable fields of leases
+	*process
 	resources map[string]*Resource
-	steps     map[string]stepHandler
-	sagas     map[string]sagaHandler
-	lease     *lease
+	leases    leaseKeeper
+	running   sync.Map // the keys of the steps and sagas in progress
+	closeOnce sync.Once
 }
 
 // NewClient returns a client that connects in the background. It fails only if the configuration is invalid.
@@ -87,17 +94,26 @@ func NewClient(config Config) (*Client, error) {
 		return nil, errs.BadOptions.With(err, "correct the Config or the VOW_ environment variables")
 	}
 
-	c := &Client{
-		config:    config,
-		log:       config.Logger.With("component", "vow"),
-		workers:   async.NewGroup(),
-		branches:  branchTable{inUse: map[string]*wire.Command{}},
-		leasing:   make(chan struct{}, 1),
-		resources: map[string]*Resource{},
-		steps:     map[string]stepHandler{},
-		sagas:     map[string]sagaHandler{},
+	workers := async.NewGroup()
+	p := &process{
+		tracing:  tracing{config.Tracer},
+		config:   config,
+		log:      config.Logger.With("component", "vow"),
+		workers:  workers,
+		ctx:      workers.Context(),
+		branches: branchTable{inUse: map[string]func(){}},
+		steps:    map[string]func(*wire.Command){},
+		sagas:    map[string]func(*session.Session, *wire.Command){},
 	}
-	c.ctx = c.workers.Context()
+	c := &Client{
+		process:   p,
+		leases:    leaseKeeper{process: p, opening: make(chan struct{}, 1)},
+		resources: map[string]*Resource{},
+	}
+	p.resourceNames = func() []string {
+		resources, _, _ := c.servedNames()
+		return resources
+	}
 
 	c.cluster = session.NewClient(c.workers, session.Config{
 		Endpoints: endpoints,
@@ -123,8 +139,9 @@ func (c *Client) Close() error {
 		c.workers.Stop(errs.ErrClosed)
 
 		// Neither changes after the cancellation.
+		lease := c.leases.latest()
 		c.mu.Lock()
-		lease, resources := c.lease, c.resources
+		resources := c.resources
 		c.mu.Unlock()
 
 		var last []session.Request
@@ -141,19 +158,19 @@ func (c *Client) Close() error {
 }
 
 // warnOnce logs a warning, unless it has already been logged for this subject.
-func (c *Client) warnOnce(ctx context.Context, message, attribute, subject string) {
-	if _, isRepeated := c.warned.LoadOrStore([2]string{message, subject}, true); !isRepeated {
-		c.log.WarnContext(ctx, message, attribute, subject)
+func (p *process) warnOnce(ctx context.Context, message, attribute, subject string) {
+	if _, isRepeated := p.warned.LoadOrStore([2]string{message, subject}, true); !isRepeated {
+		p.log.WarnContext(ctx, message, attribute, subject)
 	}
 }
 
 // announce adds an entry to one of the client's maps, and replaces the session so that the leader learns of
 // it.
-func announce[T any](c *Client, entries map[string]T, name string, entry T) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func announce[T any](p *process, entries map[string]T, name string, entry T) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 
-	if c.ctx.Err() != nil {
+	if p.ctx.Err() != nil {
 		return errs.BadOptions.With(errs.ErrClosed, "create a new client")
 	}
 	if _, exists := entries[name]; exists {
@@ -161,13 +178,13 @@ func announce[T any](c *Client, entries map[string]T, name string, entry T) erro
 	}
 
 	entries[name] = entry
-	c.cluster.Renew()
+	p.cluster.Renew()
 	return nil
 }
 
-func lookUp[T any](c *Client, entries map[string]T, name string) T {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func lookUp[T any](p *process, entries map[string]T, name string) T {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	return entries[name]
 }
 

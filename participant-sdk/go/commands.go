@@ -20,13 +20,13 @@ const unfinished wire.Action = ""
 // branchTable keeps commands away from the branches that this process is working on.
 type branchTable struct {
 	mu              sync.Mutex
-	inUse           map[string]*wire.Command // by prepared name, with the command that waits for the release
-	finished, older map[string]wire.Action   // two generations of the action that finished each branch
+	inUse           map[string]func()      // by prepared name, with the function that waits for the release
+	finished, older map[string]wire.Action // two generations of the action that finished each branch
 }
 
 // claim marks a branch as in use, and reports whether it was free. Otherwise a non-nil waiter runs after the
 // release.
-func (t *branchTable) claim(name string, waiter *wire.Command) bool {
+func (t *branchTable) claim(name string, waiter func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -58,8 +58,8 @@ func (t *branchTable) wasFinished(name string, action wire.Action) bool {
 	return t.finished[name] == action || t.older[name] == action
 }
 
-// release marks a branch as free, remembers how it was finished, and returns the command that waited for it.
-func (t *branchTable) release(name string, finishedBy wire.Action) *wire.Command {
+// release marks a branch as free, remembers how it was finished, and returns the function that waited for it.
+func (t *branchTable) release(name string, finishedBy wire.Action) func() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -103,7 +103,11 @@ func (c *Client) receive(s *session.Session, cmd *wire.Command) bool {
 	}
 
 	key := fmt.Sprint(s.ID, " ", cmd.Run.Saga, " ", cmd.Nonce)
-	return c.startOnce(key, cmd, func(cmd *wire.Command) { c.runSaga(s, cmd) })
+	return c.startOnce(key, cmd, func(cmd *wire.Command) {
+		if run := lookUp(c.process, c.sagas, cmd.Run.Name); run != nil {
+			run(s, cmd)
+		}
+	})
 }
 
 // dispatch reports whether a command for a branch or a step started any work.
@@ -117,7 +121,11 @@ func (c *Client) dispatch(cmd *wire.Command) bool {
 
 	switch cmd.Action {
 	case wire.ExecuteStep, wire.CompensateStep:
-		return c.startOnce(workKey(cmd), cmd, c.runStep)
+		run := lookUp(c.process, c.steps, cmd.Resource)
+		if run == nil {
+			run = stepHandler{process: c.process}.run
+		}
+		return c.startOnce(workKey(cmd), cmd, run)
 	case wire.Prepare:
 		return c.startOnce(workKey(cmd), cmd, c.prepareShared)
 	case wire.Commit, wire.Rollback:
@@ -142,12 +150,12 @@ func (c *Client) startPhaseTwo(cmd *wire.Command, name string) bool {
 		return false
 	}
 
-	r := lookUp(c, c.resources, cmd.Resource)
+	r := lookUp(c.process, c.resources, cmd.Resource)
 	if r == nil {
 		c.decline(cmd, "this process does not serve "+cmd.Resource)
 		return false
 	}
-	if !c.branches.claim(name, cmd) {
+	if !c.branches.claim(name, func() { c.dispatch(cmd) }) {
 		return false // the command waits for the release
 	}
 

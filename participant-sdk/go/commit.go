@@ -32,7 +32,7 @@ func (t *transaction) prepare(ctx context.Context) error {
 			return errs.DeadlinePassed.With(b.resource.name, wire.Prepare)
 		}
 
-		ctx, span := t.client.startSpan(ctx, "vow.prepare", "")
+		ctx, span := t.process.startSpan(ctx, "vow.prepare", "")
 		err := b.prepare(ctx)
 		span.set("vow.resource", b.resource.name).end(t.xid, err, "prepared", "failed")
 		return err
@@ -53,14 +53,14 @@ func (t *transaction) rollBack(ctx context.Context, cause error) {
 
 // requestRollbackLater repeats the request in the background until the deadline, because an outage may end sooner.
 func (t *transaction) requestRollbackLater(ctx context.Context, reason string) {
-	client, deadline := t.client, t.deadline
+	p, deadline := t.process, t.deadline
 	request := t.rollbackRequest(ctx, wire.Object{"reason": reason})
 	request.FailFast = false
 
-	client.workers.Go(func() {
-		ctx, cancel := context.WithDeadline(client.ctx, deadline)
+	p.workers.Go(func() {
+		ctx, cancel := context.WithDeadline(p.ctx, deadline)
 		defer cancel()
-		_, _ = client.cluster.Decide(ctx, request)
+		_, _ = p.cluster.Decide(ctx, request)
 	})
 }
 
@@ -69,7 +69,7 @@ func (t *transaction) requestRollback(ctx context.Context, reason string) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), session.CallTimeout)
 	defer cancel()
 
-	v, _ := t.client.cluster.Decide(ctx, t.rollbackRequest(ctx, wire.Object{"reason": reason}))
+	v, _ := t.process.cluster.Decide(ctx, t.rollbackRequest(ctx, wire.Object{"reason": reason}))
 	return v.Verdict == "rolled_back"
 }
 
@@ -83,7 +83,7 @@ func (t *transaction) rollbackRequest(ctx context.Context, body wire.Object) ses
 
 // describe adds the transaction's name, labels and trace to the body of an initiator's request.
 func (t *transaction) describe(ctx context.Context, body wire.Object) wire.Object {
-	traceparent := t.client.traceparent(ctx)
+	traceparent := t.process.traceparent(ctx)
 	body.Set(t.name != "", "name", errs.Truncate(t.name, maxNameBytes)) // an end user can choose a route's name
 	body.Set(len(t.initiator.labels) > 0, "labels", t.initiator.labels)
 	body.Set(traceparent != "", "traceparent", traceparent)
@@ -146,11 +146,11 @@ func (t *transaction) requestCommit(ctx context.Context, body wire.Object) error
 
 	// Wait for the verdict even after ctx ends. Once the request may have been sent, only the coordinator can
 	// decide the outcome.
-	_, span := t.client.startSpan(ctx, "vow.decision", "")
+	_, span := t.process.startSpan(ctx, "vow.decision", "")
 	outcomeTimeout := cmp.Or(t.initiator.options.OutcomeTimeout, defaultOutcomeTimeout)
 	deciding, cancel := outlive(ctx, t.deadline.Add(outcomeTimeout))
 	defer cancel()
-	v, err := t.client.cluster.Decide(deciding, t.commitRequest(body, wait))
+	v, err := t.process.cluster.Decide(deciding, t.commitRequest(body, wait))
 	err = t.resolveOutcome(ctx, v, err)
 	span.end(t.xid, err, Committed, errs.OutcomeOf(err))
 
@@ -228,8 +228,8 @@ func (t *transaction) awaitConfirmation(ctx context.Context, body wire.Object) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout+session.CallTimeout)
 	defer cancel()
 
-	t.client.cluster.FlushReports() // the leader also waits for the delayed reports of the own branches
-	_, _ = t.client.cluster.Decide(ctx, t.commitRequest(body, confirmTimeout))
+	t.process.cluster.FlushReports() // the leader also waits for the delayed reports of the own branches
+	_, _ = t.process.cluster.Decide(ctx, t.commitRequest(body, confirmTimeout))
 }
 
 // execute applies a final verdict to the own branches, and reports whether it finished all of them.
@@ -348,7 +348,7 @@ func (t *transaction) runCallbacks(ctx context.Context) {
 	for _, callback := range t.callbacks {
 		err := errs.Protect(func() error { return callback(WithoutTransaction(ctx)) })
 		if err != nil {
-			t.client.log.ErrorContext(ctx, "a callback of AfterCommit failed",
+			t.process.log.ErrorContext(ctx, "a callback of AfterCommit failed",
 				"name", t.name, "xid", t.xid, "error", err)
 		}
 	}
@@ -359,7 +359,7 @@ func (t *transaction) runCallbacks(ctx context.Context) {
 func (t *transaction) runCallbacksLater(ctx context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(t.client.ctx, cancel)()
+	defer context.AfterFunc(t.process.ctx, cancel)()
 
 	committed := false
 	giveUp := t.deadline.Add(defaultOutcomeTimeout)
@@ -367,7 +367,7 @@ func (t *transaction) runCallbacksLater(ctx context.Context) {
 		if !async.Sleep(ctx, async.Backoff(polls, session.RetryPause, time.Second)) {
 			return
 		}
-		v := t.client.cluster.PeekOutcome(ctx, t.xid)
+		v := t.process.cluster.PeekOutcome(ctx, t.xid)
 
 		// Like the initiator, wait a little for the branches, so that the callbacks see their changes.
 		if v.Verdict == "committed" && !committed {

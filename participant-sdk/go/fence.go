@@ -41,9 +41,9 @@ type fenceSet struct{ tokens sync.Map }
 
 func (s *fenceSet) add(name string, token uint64) { s.tokens.Store(name, token) }
 
-func (s *fenceSet) has(lock *Lock) bool {
-	token, _ := s.tokens.Load(lock.name)
-	return token == lock.token
+func (s *fenceSet) has(name string, token uint64) bool {
+	fenced, _ := s.tokens.Load(name)
+	return fenced == token
 }
 
 // raiseFence records the token in the transaction in ctx, and fails if the database has seen a later one.

@@ -33,7 +33,7 @@ type LockOptions struct {
 type Lock struct {
 	name          string
 	number, token uint64
-	client        *Client
+	keeper        *leaseKeeper
 	lease         *lease
 	ctx           context.Context
 	cancel        context.CancelCauseFunc
@@ -47,19 +47,35 @@ type lease struct {
 	ctx    context.Context // ends when the lease is lost
 	cancel context.CancelCauseFunc
 
-	// Guarded by Client.mu.
+	// Guarded by leaseKeeper.mu.
 	expires  time.Time
 	requests uint64
-	locks    map[uint64]*Lock
+	locks    map[uint64]context.CancelCauseFunc // ends each lock, by the number of its request
+}
+
+// leaseKeeper opens the lease of a process when a lock needs one, and renews it.
+type leaseKeeper struct {
+	*process
+	opening chan struct{} // held while a lease is being opened
+
+	mu    sync.Mutex // guards the field below, and the mutable fields of leases
+	lease *lease
+}
+
+// latest returns the last lease that was opened, which may have expired, or nil.
+func (k *leaseKeeper) latest() *lease {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.lease
 }
 
 var errLeaseExpired = errors.New("its lease was not renewed in time")
 
 // isValid reports whether the lease lives. An expiry is permanent. The wall clock reveals a suspend of the
 // system.
-func (c *Client) isValid(l *lease) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (k *leaseKeeper) isValid(l *lease) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 
 	now := time.Now()
 	if now.After(l.expires) || now.Round(0).After(l.expires) {
@@ -69,38 +85,38 @@ func (c *Client) isValid(l *lease) bool {
 }
 
 // currentLease returns a valid lease, and opens one if necessary.
-func (c *Client) currentLease(ctx context.Context) (*lease, error) {
+func (k *leaseKeeper) currentLease(ctx context.Context) (*lease, error) {
 	select {
-	case c.leasing <- struct{}{}:
-		defer func() { <-c.leasing }()
+	case k.opening <- struct{}{}:
+		defer func() { <-k.opening }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 
-	if c.lease != nil && c.isValid(c.lease) {
-		return c.lease, nil
+	if k.lease != nil && k.isValid(k.lease) {
+		return k.lease, nil
 	}
-	l, err := c.openLease(ctx)
+	l, err := k.openLease(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	// Close would not end a lease that is stored after the cancellation.
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.ctx.Err() != nil {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.ctx.Err() != nil {
 		return nil, errs.ErrClosed
 	}
-	c.lease = l
+	k.lease = l
 	return l, nil
 }
 
 // openLease requests a new lease, and starts to renew it.
-func (c *Client) openLease(ctx context.Context) (*lease, error) {
+func (k *leaseKeeper) openLease(ctx context.Context) (*lease, error) {
 	var sent time.Time
 	r := session.Request{
 		Path:     "/v1/leases",
-		Body:     wire.Object{"process": c.config.Process, "ttl_ms": c.config.LeaseTTL.Milliseconds()},
+		Body:     wire.Object{"process": k.config.Process, "ttl_ms": k.config.LeaseTTL.Milliseconds()},
 		FailFast: true,
 		Before:   func(*session.Session) { sent = time.Now() },
 	}
@@ -108,7 +124,7 @@ func (c *Client) openLease(ctx context.Context) (*lease, error) {
 		Lease uint64
 		TTL   int64 `json:"ttl_ms"`
 	}
-	if _, err := c.cluster.Call(ctx, r, &response); err != nil {
+	if _, err := k.cluster.Call(ctx, r, &response); err != nil {
 		return nil, err
 	}
 
@@ -116,16 +132,16 @@ func (c *Client) openLease(ctx context.Context) (*lease, error) {
 	l := &lease{
 		path:    fmt.Sprint("/v1/leases/", response.Lease),
 		expires: sent.Add(ttl),
-		locks:   map[uint64]*Lock{},
+		locks:   map[uint64]context.CancelCauseFunc{},
 	}
-	l.ctx, l.cancel = context.WithCancelCause(c.ctx)
-	c.workers.Go(func() { c.keepRenewing(l, ttl, sent) })
+	l.ctx, l.cancel = context.WithCancelCause(k.ctx)
+	k.workers.Go(func() { k.keepRenewing(l, ttl, sent) })
 	return l, nil
 }
 
 // keepRenewing counts the TTL from the sending of a request, so that the lease ends here before it ends on
 // the leader.
-func (c *Client) keepRenewing(l *lease, ttl time.Duration, sent time.Time) {
+func (k *leaseKeeper) keepRenewing(l *lease, ttl time.Duration, sent time.Time) {
 	defer l.cancel(errLeaseExpired)
 
 	for async.Sleep(l.ctx, time.Until(sent.Add(ttl/renewalsPerTTL))) {
@@ -133,20 +149,20 @@ func (c *Client) keepRenewing(l *lease, ttl time.Duration, sent time.Time) {
 		var response struct{ Revoked []uint64 }
 		r := session.Request{Path: l.path + "/renew", Body: wire.Object{}}
 		r.Before = func(*session.Session) { sent = time.Now() }
-		_, err := c.cluster.Call(ctx, r, &response)
+		_, err := k.cluster.Call(ctx, r, &response)
 		cancel()
-		if err != nil || !c.isValid(l) {
+		if err != nil || !k.isValid(l) {
 			return
 		}
 
-		c.mu.Lock()
+		k.mu.Lock()
 		l.expires = sent.Add(ttl)
 		for _, number := range response.Revoked {
-			if lock := l.locks[number]; lock != nil {
-				lock.cancel(errors.New("an operator revoked it"))
+			if end := l.locks[number]; end != nil {
+				end(errors.New("an operator revoked it"))
 			}
 		}
-		c.mu.Unlock()
+		k.mu.Unlock()
 	}
 }
 
@@ -171,7 +187,7 @@ func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (lo
 
 	// A request ends with its lease, and starts again under a new one.
 	for {
-		lock, err = c.requestLock(ctx, name, options, end)
+		lock, err = c.leases.requestLock(ctx, name, options, end)
 		if err == nil {
 			lock.scopes = enclosingScopes(ctx)
 			return lock, nil
@@ -184,20 +200,20 @@ func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (lo
 }
 
 // requestLock acquires the lock under the current lease.
-func (c *Client) requestLock(ctx context.Context, name string, options LockOptions, end time.Time,
+func (k *leaseKeeper) requestLock(ctx context.Context, name string, options LockOptions, end time.Time,
 ) (*Lock, error) {
-	l, err := c.currentLease(ctx)
+	l, err := k.currentLease(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	lock := &Lock{name: name, client: c, lease: l}
+	lock := &Lock{name: name, keeper: k, lease: l}
 	lock.ctx, lock.cancel = context.WithCancelCause(l.ctx)
-	c.mu.Lock()
+	k.mu.Lock()
 	l.requests++
 	lock.number = l.requests
-	l.locks[lock.number] = lock
-	c.mu.Unlock()
+	l.locks[lock.number] = lock.cancel
+	k.mu.Unlock()
 
 	if err := lock.acquire(ctx, options, end); err != nil {
 		lock.Unlock() // the request may be queued or granted
@@ -238,7 +254,7 @@ func (l *Lock) acquire(ctx context.Context, options LockOptions, end time.Time) 
 	for {
 		body["wait_ms"] = wait.Milliseconds()
 		r := session.Request{Path: l.path(), Body: body, Wait: wait, FailFast: true}
-		_, err := l.client.cluster.Call(ctx, r, &response)
+		_, err := l.keeper.cluster.Call(ctx, r, &response)
 		if session.HasCode(err, "not_found") {
 			l.lease.cancel(errLeaseExpired)
 		}
@@ -290,7 +306,7 @@ func (l *Lock) Done() <-chan struct{} { return l.ctx.Done() }
 
 // Err returns nil while the lock is held, and afterwards an error that matches [ErrLockLost].
 func (l *Lock) Err() error {
-	if l.client.isValid(l.lease) && l.ctx.Err() == nil {
+	if l.keeper.isValid(l.lease) && l.ctx.Err() == nil {
 		return nil
 	}
 	return errs.LockIsLost.With(l.name, cmp.Or(context.Cause(l.ctx), errLeaseExpired))
@@ -302,22 +318,22 @@ func (l *Lock) Unlock() {
 	l.release.Do(func() {
 		l.preventUnfencedCommit()
 
-		c := l.client
+		k := l.keeper
 		l.cancel(errors.New("it was released"))
-		c.mu.Lock()
+		k.mu.Lock()
 		delete(l.lease.locks, l.number)
-		c.mu.Unlock()
+		k.mu.Unlock()
 
 		// The request runs in the background, so that it can outlast the caller's wait.
-		waiting, done := context.WithTimeout(c.ctx, session.CallTimeout)
+		waiting, done := context.WithTimeout(k.ctx, session.CallTimeout)
 		defer done()
-		c.workers.Go(func() {
+		k.workers.Go(func() {
 			defer done()
 			r := session.Request{Method: "DELETE", Path: l.path()}
 			// Best effort: if the request fails, the lock ends with the lease.
-			_, _ = c.cluster.Call(l.lease.ctx, r, nil)
+			_, _ = k.cluster.Call(l.lease.ctx, r, nil)
 		})
-		if _, err := c.cluster.SessionUnlessOutage(waiting); err == nil {
+		if _, err := k.cluster.SessionUnlessOutage(waiting); err == nil {
 			<-waiting.Done()
 		}
 	})
@@ -332,11 +348,11 @@ func (l *Lock) preventUnfencedCommit() {
 	for _, enclosing := range l.scopes {
 		switch scope := enclosing.(type) {
 		case *transaction:
-			if !scope.fences.has(l) {
+			if !scope.fences.has(l.name, l.token) {
 				scope.failUnlessFunctionFails(err)
 			}
 		case *local:
-			if !scope.fences.has(l) {
+			if !scope.fences.has(l.name, l.token) {
 				scope.Fail(err)
 			}
 		}

@@ -119,7 +119,7 @@ func (m Messenger) call(ctx context.Context, method string, fn func(context.Cont
 	// Log a misuse, because a wrong or finished context has no commit to prevent, and the caller may ignore the
 	// error.
 	if errors.Is(err, ErrMisuse) {
-		w.client.log.ErrorContext(ctx, "a call of "+method+" failed", "resource", w.name, "error", err)
+		w.process.log.ErrorContext(ctx, "a call of "+method+" failed", "resource", w.name, "error", err)
 	}
 	if scope, _ := scopeOf(ctx).(outside); scope.hidden != nil {
 		scope.hidden.Fail(err)
@@ -227,7 +227,7 @@ func (w messageWriter) addToOutbox(ctx context.Context, topic, key string, paylo
 		Topic:   topic,
 		Key:     key,
 		Payload: payload,
-		Headers: wire.EncodeHeaders(headers, w.client.traceparent(ctx)),
+		Headers: wire.EncodeHeaders(headers, w.process.traceparent(ctx)),
 		XID:     xid,
 	}
 	err := w.write(ctx, "vow_outbox", func(ctx context.Context, conn *sqlconn.Conn) error {

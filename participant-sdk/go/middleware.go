@@ -223,7 +223,7 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	if t := transactionOf(ctx); t != nil {
 		err = t.classify(ctx, cmp.Or(err, errStatus))
 		t.Fail(err) // w ignores the status after a write
-		log = t.client.log.With("name", t.name, "xid", t.xid)
+		log = t.process.log.With("name", t.name, "xid", t.xid)
 	}
 
 	p := ProblemOf(ctx, err)

@@ -8,9 +8,7 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -59,14 +57,14 @@ func preventReplay(request *http.Request) {
 }
 
 // beginRegistered requests an xid from the coordinator. If a response is lost, the unused transaction expires.
-func (c *Client) beginRegistered(ctx context.Context, name string, options RunOptions) (*transaction, error) {
+func (p *process) beginRegistered(ctx context.Context, name string, options RunOptions) (*transaction, error) {
 	ctx, cancel := context.WithTimeout(ctx, options.timeout())
 	defer cancel()
 
 	var s *session.Session
 	body := wire.Object{
 		"name":        errs.Truncate(name, maxNameBytes),
-		"application": errs.Truncate(c.config.Process, maxApplicationBytes),
+		"application": errs.Truncate(p.config.Process, maxApplicationBytes),
 	}
 	addTimeout := func(current *session.Session) {
 		s = current
@@ -75,12 +73,12 @@ func (c *Client) beginRegistered(ctx context.Context, name string, options RunOp
 
 	var response struct{ XID string }
 	r := session.Request{Path: "/v1/registered", Body: body, FailFast: true, Before: addTimeout}
-	if _, err := c.cluster.Call(ctx, r, &response); err != nil {
+	if _, err := p.cluster.Call(ctx, r, &response); err != nil {
 		return nil, beginFailure(name, err)
 	}
 
 	x, _ := wire.ParseXID(response.XID)
-	t := c.newTransaction(s, name, x)
+	t := p.newTransaction(s, name, x)
 	t.initiator = &initiator{session: s, options: options}
 	return t, nil
 }
@@ -94,7 +92,7 @@ type servedPath struct {
 // claimPath fails if this process has received the request's context before. A Seata service that copies its
 // incoming headers sends one context with different requests, whose branches would have the same names.
 func (t *transaction) claimPath(ctx context.Context) error {
-	served := &t.client.served
+	served := &t.process.served
 	key := servedPath{t.xid, t.path}
 
 	if _, isDuplicate := served.LoadOrStore(key, nil); isDuplicate {
@@ -110,7 +108,7 @@ func (t *transaction) claimPath(ctx context.Context) error {
 // It rolls the branch back only on the verdict for this vote. The transaction can commit between two votes, so the
 // verdict for another branch says nothing about this one.
 func (t *transaction) register(ctx context.Context, b *branch) error {
-	v, err := t.client.cluster.SendVote(ctx, t.xid, b.preparedVote())
+	v, err := t.process.cluster.SendVote(ctx, t.xid, b.preparedVote())
 	if v.Verdict == "rolled_back" {
 		// Best effort: if the rollback fails, recovery rolls the branch back.
 		_ = b.finishAndReport(context.WithoutCancel(ctx), wire.Rollback, session.ReportDelay)
@@ -160,16 +158,16 @@ func (t *transaction) refuse(ctx context.Context) {
 
 	fictitious := wire.Preparation{Branch: "refusal", Nonce: 1}
 	ballot := wire.Vote{Preparation: fictitious, Resource: t.anyResource(), Kind: "refused"}
-	v, err := t.client.cluster.SendVote(ctx, t.xid, ballot)
+	v, err := t.process.cluster.SendVote(ctx, t.xid, ballot)
 
 	// An overloaded node rejects votes, but still accepts the caller's commit.
 	for v.Verdict == "overloaded" && async.Sleep(ctx, rollbackPollPause) {
-		v, err = t.client.cluster.SendVote(ctx, t.xid, ballot)
+		v, err = t.process.cluster.SendVote(ctx, t.xid, ballot)
 	}
 
 	// A mismatch means that the transaction has committed, without this fictitious branch.
 	if v.Verdict != "rolled_back" || v.Reason == "preparation_mismatch" {
-		t.client.log.WarnContext(ctx, "cannot roll back the transaction of a failed request; "+
+		t.process.log.WarnContext(ctx, "cannot roll back the transaction of a failed request; "+
 			"its commit may include a part of the request's work",
 			"name", t.name, "xid", t.xid, "cause", cmp.Or[any](err, v))
 	}
@@ -181,14 +179,10 @@ func (t *transaction) anyResource() string {
 		return t.branches[0].resource.name
 	}
 
-	c := t.client
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	if len(c.resources) == 0 {
-		return "relay"
+	if names := t.process.resourceNames(); len(names) > 0 {
+		return names[0]
 	}
-	return slices.Min(slices.Collect(maps.Keys(c.resources)))
+	return "relay"
 }
 
 // abortAttempt rolls back the initiator's transaction, and waits until that has finished. Until then, the writes of
@@ -222,10 +216,10 @@ func (t *transaction) awaitRollback(ctx context.Context, reason string, timeout 
 
 	r := t.rollbackRequest(ctx, wire.Object{"reason": reason, "wait_finished_ms": confirmTimeout.Milliseconds()})
 	r.Wait = confirmTimeout
-	t.client.cluster.FlushReports() // the leader also waits for the delayed reports of the own branches
+	t.process.cluster.FlushReports() // the leader also waits for the delayed reports of the own branches
 
 	for {
-		v, _ := t.client.cluster.Decide(ctx, r)
+		v, _ := t.process.cluster.Decide(ctx, r)
 
 		// Pause, because the leader responds immediately while a branch needs an operator.
 		isPending := v.Verdict == "overloaded" || (v.Verdict == "rolled_back" && v.Unfinished > 0)

@@ -74,7 +74,7 @@ var (
 // Resource is a database that takes part in transactions. The types of the packages vowsql and vowpgx
 // embed it.
 type Resource struct {
-	client   *Client
+	process  *process
 	name     string
 	options  DBOptions
 	dsnError error // the driver has rejected options.PhaseTwoDSN
@@ -121,9 +121,9 @@ func NewResource(c *Client, name string, source adapter.Pools, options DBOptions
 		},
 		HasPhaseTwoDSN: options.PhaseTwoDSN != "",
 	})
-	r := &Resource{client: c, name: name, options: options, dsnError: source.DSNError, db: db}
+	r := &Resource{process: c.process, name: name, options: options, dsnError: source.DSNError, db: db}
 
-	if err := r.start(); err != nil {
+	if err := r.start(c); err != nil {
 		c.log.Error("the database cannot take part in transactions", "resource", name, "error", err)
 		r.db.Reject(err)
 	}
@@ -131,8 +131,7 @@ func NewResource(c *Client, name string, source adapter.Pools, options DBOptions
 }
 
 // start begins the resource's background work, unless its options or its name are unusable.
-func (r *Resource) start() error {
-	c := r.client
+func (r *Resource) start(c *Client) error {
 	if err := r.checkOptions(); err != nil {
 		return err
 	}
@@ -143,7 +142,7 @@ func (r *Resource) start() error {
 
 	// Announce the resource before it is open. An announcement replaces the session, so a later one would
 	// fail the transaction that has waited for it.
-	if err := announce(c, c.resources, r.name, r); err != nil {
+	if err := announce(c.process, c.resources, r.name, r); err != nil {
 		return err
 	}
 	c.workers.Go(r.serve)
@@ -183,26 +182,26 @@ func (r *Resource) Ready(ctx context.Context) error {
 
 // closeWithClient closes a resource that the client does not list, because it is not announced.
 func (r *Resource) closeWithClient() {
-	<-r.client.ctx.Done()
+	<-r.process.ctx.Done()
 	r.db.Close()
 }
 
 // serve opens the database, and then monitors it and recovers its branches until the client is closed.
 func (r *Resource) serve() {
-	c := r.client
+	p := r.process
 	if !r.db.KeepOpening() {
 		return
 	}
 
 	if r.db.Server != nil {
-		c.workers.Go(r.db.KeepMonitoring)
+		p.workers.Go(r.db.KeepMonitoring)
 	}
-	recovery.Run(r.db, c.cluster, recovery.Options{
-		Process:   c.config.Process,
-		Interval:  c.config.RecoveryInterval,
-		MinAge:    c.config.RecoveryAge,
+	recovery.Run(r.db, p.cluster, recovery.Options{
+		Process:   p.config.Process,
+		Interval:  p.config.RecoveryInterval,
+		MinAge:    p.config.RecoveryAge,
 		Retention: r.options.Retention,
-		IsInUse:   c.branches.isInUse,
+		IsInUse:   p.branches.isInUse,
 		Supports:  func(kind, action string) bool { return r.finisherOf(kind, action) != nil },
 		Finish:    r.finishListed,
 	})
@@ -210,7 +209,7 @@ func (r *Resource) serve() {
 
 // finishListed finishes a branch that recovery has found, unless it is in use.
 func (r *Resource) finishListed(ctx context.Context, id wire.BranchID, action wire.Action) (attempted bool, err error) {
-	if !r.client.branches.claim(id.String(), nil) {
+	if !r.process.branches.claim(id.String(), nil) {
 		return false, nil
 	}
 

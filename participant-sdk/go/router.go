@@ -110,8 +110,8 @@ func (r *Resource) checkOutside(ctx context.Context, statement string) error {
 		return nil
 	}
 	if scope, isOutside := scopeOf(ctx).(outside); isOutside {
-		if scope.hidden != nil {
-			scope.hidden.noteWriteBeside(r)
+		if t, ok := scope.hidden.(*transaction); ok {
+			t.noteWriteBeside(r)
 		}
 		return checkBypass(ctx, r.name)
 	}
@@ -142,7 +142,7 @@ func (r *Resource) logUnmarked(ctx context.Context, statement string) {
 	if r.unmarkedCount.Add(1) <= maxRemembered {
 		r.unmarked.Store(start, nil)
 	}
-	r.client.log.WarnContext(ctx, "a write commits outside any transaction",
+	r.process.log.WarnContext(ctx, "a write commits outside any transaction",
 		"statement", start, "error", errs.UnmarkedContext.With(r.name))
 }
 

@@ -76,7 +76,7 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 	case Mandatory:
 		return errs.TransactionRequired.With("'" + name + "'")
 	case Required:
-		if localOf(ctx) != nil || snapshotOf(ctx) != nil {
+		if hasWork(ctx) {
 			return errs.Nested.With(name)
 		}
 		return c.runAttempts(ctx, name, options, labels, fn)
@@ -190,11 +190,11 @@ func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*t
 
 // awaitSession returns the current session. During an outage or after the timeout, it returns an Error for the
 // transaction of this name.
-func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Duration) (*session.Session, error) {
+func (p *process) awaitSession(ctx context.Context, name string, timeout time.Duration) (*session.Session, error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	s, err := c.cluster.SessionUnlessOutage(limited)
+	s, err := p.cluster.SessionUnlessOutage(limited)
 	if err != nil {
 		return nil, beginFailure(name, err)
 	}

@@ -31,7 +31,7 @@ var ErrRunEnded = errors.New("vow: this run of the saga has ended")
 type Saga struct {
 	ID string
 
-	client   *Client
+	process  *process
 	session  *session.Session
 	recorded int // steps that the coordinator has
 	position int
@@ -40,8 +40,6 @@ type Saga struct {
 	received []string        // the names of signals
 	fault    error           // the latest error that the SDK has raised in this run
 }
-
-type sagaHandler func(*Saga, json.RawMessage) (any, error)
 
 var sagaNamePattern = regexp.MustCompile(`^[\w-]{1,64}$`)
 
@@ -61,26 +59,25 @@ func RegisterSaga[In, Out any](c *Client, name string, fn func(*Saga, In) (Out, 
 		return err
 	}
 
-	return announce(c, c.sagas, name, func(s *Saga, raw json.RawMessage) (any, error) {
+	decodeAndCall := func(s *Saga, raw json.RawMessage) (any, error) {
 		var input In
 		if err := wire.Unmarshal(raw, &input); err != nil {
 			s.fault = fmt.Errorf("cannot decode the input: %w", err)
 			return nil, s.fault
 		}
 		return fn(s, input)
+	}
+	return announce(c.process, c.sagas, name, func(current *session.Session, cmd *wire.Command) {
+		s := &Saga{ID: cmd.Run.Saga, process: c.process, session: current, recorded: cmd.Run.Steps}
+		s.run(decodeAndCall, cmd.Run.Input)
 	})
 }
 
-func (c *Client) runSaga(current *session.Session, cmd *wire.Command) {
-	fn := lookUp(c, c.sagas, cmd.Run.Name)
-	if fn == nil {
-		return
-	}
-
-	s := &Saga{ID: cmd.Run.Saga, client: c, session: current, recorded: cmd.Run.Steps}
+// run calls the saga's function, and reports its result.
+func (s *Saga) run(fn func(*Saga, json.RawMessage) (any, error), input json.RawMessage) {
 	isRefused := false
 	err := errs.Protect(func() error {
-		result, err := fn(s, cmd.Run.Input)
+		result, err := fn(s, input)
 		if err != nil {
 			isRefused = !errors.Is(err, s.fault)
 			return err
@@ -103,7 +100,7 @@ func (c *Client) runSaga(current *session.Session, cmd *wire.Command) {
 // fail ends the run with an error, unless it has ended.
 func (s *Saga) fail(err error, isRetryable bool) {
 	if isRetryable && !s.ended {
-		s.client.log.Error("a saga's function failed, and will be retried", "saga", s.ID, "error", err)
+		s.process.log.Error("a saga's function failed, and will be retried", "saga", s.ID, "error", err)
 	}
 
 	// If this request is lost, the leader resends the command.
@@ -118,7 +115,7 @@ func (s *Saga) send(operation string, body wire.Object, response any) error {
 	}
 
 	r := session.Request{Path: "/v1/sagas/" + url.PathEscape(s.ID) + "/" + operation, Body: body, Wait: time.Second}
-	err := s.client.cluster.CallOn(s.session.Ctx, s.session, r, response)
+	err := s.process.cluster.CallOn(s.session.Ctx, s.session, r, response)
 	if session.HasCode(err, "invalid", "forbidden") {
 		return errs.SagaRequestRejected.With(err)
 	}
@@ -151,7 +148,7 @@ func (s *Saga) take(step stepJSON, output any) (err error) {
 	if response.Outcome != "completed" {
 		s.ended = true
 		if response.Outcome == "mismatch" {
-			s.client.log.Error("a saga's function is not deterministic",
+			s.process.log.Error("a saga's function is not deterministic",
 				"saga", s.ID, "message", response.Message)
 		}
 		return ErrRunEnded

@@ -11,9 +11,9 @@ import (
 
 // outside is the scope of work that is known to belong to no transaction.
 type outside struct {
-	request string       // the name of the request that arrived without a transaction, if that is the reason
-	inner   *sync.Map    // the contexts of the transactions and snapshots that this request is running
-	hidden  *transaction // the one that WithoutTransaction has left, or nil
+	request string         // the name of the request that arrived without a transaction, if that is the reason
+	inner   *sync.Map      // the contexts of the transactions and snapshots that this request is running
+	hidden  database.Scope // the transaction that WithoutTransaction has left, or nil
 }
 
 // running returns the contexts of the transactions and snapshots that the request is running.
@@ -58,6 +58,12 @@ func checkBypass(ctx context.Context, target string) (err error) {
 // yields nil.
 func scopeOf(ctx context.Context) any { return ctx.Value(adapter.ContextKey) }
 
+// hasWork reports whether the scope of ctx is a transaction, a local transaction or a snapshot.
+func hasWork(ctx context.Context) bool {
+	_, ok := scopeOf(ctx).(database.Scope)
+	return ok
+}
+
 func withScope(ctx context.Context, scope any) context.Context {
 	return context.WithValue(ctx, adapter.ContextKey, scope)
 }
@@ -88,5 +94,9 @@ func XID(ctx context.Context) string {
 // requests to third parties, and for the writes of jobs, migrations and tests, which then commit by themselves.
 // It also leaves a snapshot.
 func WithoutTransaction(ctx context.Context) context.Context {
-	return withScope(ctx, outside{hidden: transactionOf(ctx)})
+	var scope outside
+	if t := transactionOf(ctx); t != nil {
+		scope.hidden = t
+	}
+	return withScope(ctx, scope)
 }

@@ -312,7 +312,7 @@ func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Co
 	}
 
 	if t.callbacks != nil {
-		t.client.workers.Go(func() { t.runCallbacksLater(ctx) })
+		t.process.workers.Go(func() { t.runCallbacksLater(ctx) })
 	}
 	t.remote = append(t.remote, shared...)
 	return wire.FormatBranches(t.preparations()), nil
@@ -328,7 +328,7 @@ func (t *transaction) checkUsed(ctx context.Context, policy UnusedPolicy) {
 	switch {
 	case isUsed || isAllowed:
 	case policy == WarnIfUnused:
-		t.client.warnOnce(ctx, "a handler succeeded without using the transaction; "+
+		t.process.warnOnce(ctx, "a handler succeeded without using the transaction; "+
 			"if it writes, enlist its database (see `vow explain VOW-5066`)", "name", t.name)
 	default:
 		t.Fail(errs.HandlerUnused.With(t.name))
@@ -364,7 +364,7 @@ func (t *transaction) vote(ctx context.Context) error {
 	}
 
 	err := inParallel(t.branches, func(b *branch) error {
-		return t.checkAccepted(t.client.cluster.SendVote(voting, t.xid, b.preparedVote()))
+		return t.checkAccepted(t.process.cluster.SendVote(voting, t.xid, b.preparedVote()))
 	})
 	if errors.Is(err, ErrRolledBack) {
 		t.execute(ctx, wire.Rollback)

@@ -61,12 +61,12 @@ func newSharedBranch(xid string, r *Resource) *sharedBranch {
 
 // takeShared waits until the caller holds the branch with this key. If there is none, it adds and returns
 // fresh, which may be nil.
-func (c *Client) takeShared(key, resource string, fresh *sharedBranch) (*sharedBranch, error) {
+func (p *process) takeShared(key, resource string, fresh *sharedBranch) (*sharedBranch, error) {
 	timeout := time.After(session.CallTimeout)
 	for {
-		entry, exists := c.shared.Load(key)
+		entry, exists := p.shared.Load(key)
 		if !exists && fresh != nil {
-			entry, exists = c.shared.LoadOrStore(key, fresh)
+			entry, exists = p.shared.LoadOrStore(key, fresh)
 		}
 		if !exists {
 			return fresh, nil
@@ -91,20 +91,20 @@ func (s *sharedBranch) remove() {
 	if s.isActive() {
 		s.abort(context.Background())
 	}
-	s.resource.client.shared.Delete(s.Key())
+	s.resource.process.shared.Delete(s.Key())
 	s.expire()
 }
 
 // watch removes the branch at the deadline, at shutdown, or when its transaction has ended without a command for
 // it, as after a change of the leader.
 func (s *sharedBranch) watch(deadline time.Time) {
-	c := s.resource.client
-	ctx, cancel := context.WithDeadline(c.ctx, deadline)
+	p := s.resource.process
+	ctx, cancel := context.WithDeadline(p.ctx, deadline)
 	defer cancel()
 	context.AfterFunc(s.removed, cancel)
 
-	for async.Sleep(ctx, c.config.RecoveryInterval) {
-		if c.cluster.PeekOutcome(ctx, s.XID).IsOutcome() {
+	for async.Sleep(ctx, p.config.RecoveryInterval) {
+		if p.cluster.PeekOutcome(ctx, s.XID).IsOutcome() {
 			break
 		}
 	}
@@ -144,7 +144,7 @@ func (t *transaction) continueShared(ctx context.Context, r *Resource) (*sharedB
 	}
 
 	fresh := newSharedBranch(t.xid, r)
-	s, err := t.client.takeShared(fresh.Key(), r.name, fresh)
+	s, err := t.process.takeShared(fresh.Key(), r.name, fresh)
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (t *transaction) continueShared(ctx context.Context, r *Resource) (*sharedB
 // beginShared enlists a new branch, and begins it. The enlistment comes first, because in the wrong process the
 // handler would miss the writes of earlier calls, and could respond with a false 404.
 func (t *transaction) beginShared(ctx context.Context, s *sharedBranch) error {
-	t.client.workers.Go(func() { s.watch(t.deadline) }) // if the client is closed, the enlistment fails
+	t.process.workers.Go(func() { s.watch(t.deadline) }) // if the client is closed, the enlistment fails
 
 	if err := t.sendEnlistment(ctx, s.resource, s.Branch, s.enlistment); err != nil {
 		return err
@@ -192,7 +192,7 @@ func (t *transaction) receipt(r *Resource) string { return wire.BranchName(t.pat
 // sendEnlistment returns nil if the leader has accepted the shared branch or receipt.
 func (t *transaction) sendEnlistment(ctx context.Context, r *Resource, name string, enlistment uint64) error {
 	body := wire.Object{"branch": name, "resource": r.name, "enlistment": fmt.Sprint(enlistment)}
-	v, err := t.client.cluster.Decide(ctx, session.Request{
+	v, err := t.process.cluster.Decide(ctx, session.Request{
 		Path:     "/v1/transactions/" + t.xid + "/enlistments",
 		Body:     body,
 		FailFast: true,
@@ -234,8 +234,8 @@ func (t *transaction) abandonShared() {
 }
 
 // dropShared removes the shared branch that a command names, if this process has it.
-func (c *Client) dropShared(cmd *wire.Command) error {
-	s, err := c.takeShared(cmd.Key(), cmd.Resource, nil)
+func (p *process) dropShared(cmd *wire.Command) error {
+	s, err := p.takeShared(cmd.Key(), cmd.Resource, nil)
 	if s != nil {
 		s.remove()
 	}
@@ -287,12 +287,12 @@ func (c *Client) prepareShared(cmd *wire.Command) {
 }
 
 // respondWithVote sends the vote and the report for the command prepare. Without a response, the verdict is zero.
-func (c *Client) respondWithVote(cmd *wire.Command, ballot wire.Vote) wire.Verdict {
-	ctx, cancel := context.WithTimeout(c.ctx, session.CallTimeout)
+func (p *process) respondWithVote(cmd *wire.Command, ballot wire.Vote) wire.Verdict {
+	ctx, cancel := context.WithTimeout(p.ctx, session.CallTimeout)
 	defer cancel()
 
-	v, err := c.cluster.SendVote(ctx, cmd.XID, ballot)
-	c.cluster.Report(resultOf(cmd, err), session.NoDelay)
+	v, err := p.cluster.SendVote(ctx, cmd.XID, ballot)
+	p.cluster.Report(resultOf(cmd, err), session.NoDelay)
 	return v
 }
 
@@ -302,13 +302,13 @@ func (s *sharedBranch) prepareOnce(traceparent string) bool {
 		return true
 	}
 
-	c := s.resource.client
-	ctx, span := c.startSpan(context.Background(), "vow.prepare", traceparent)
+	p := s.resource.process
+	ctx, span := p.startSpan(context.Background(), "vow.prepare", traceparent)
 	err := errs.Protect(func() error { return s.prepare(ctx) })
 	span.set("vow.resource", s.resource.name).end(s.XID, err, "prepared", "failed")
 
 	if err != nil {
-		c.log.WarnContext(ctx, "cannot prepare a shared branch", "xid", s.XID, "error", err)
+		p.log.WarnContext(ctx, "cannot prepare a shared branch", "xid", s.XID, "error", err)
 	}
 	s.isPrepared = err == nil
 	return s.isPrepared

@@ -55,7 +55,7 @@ func (c *Client) SnapshotWith(ctx context.Context, databases []Database, options
 		return errs.SnapshotRejected.With("the caller is inside a transaction, a step or another snapshot",
 			"take the snapshot before or after it")
 	}
-	s, err := newSnapshot(c, databases, options)
+	s, err := newSnapshot(c.process, databases, options)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func isInTransaction(ctx context.Context) bool {
 
 // snapshot is one call of Client.Snapshot, and the scope of its function.
 type snapshot struct {
-	client  *Client
+	process *process
 	options SnapshotOptions
 	readers []*database.Reader
 	names   []string // of all readers
@@ -106,14 +106,14 @@ func snapshotOf(ctx context.Context) *snapshot {
 	return s
 }
 
-func newSnapshot(c *Client, databases []Database, options SnapshotOptions) (*snapshot, error) {
+func newSnapshot(p *process, databases []Database, options SnapshotOptions) (*snapshot, error) {
 	if len(databases) == 0 {
 		return nil, errs.SnapshotRejected.With("it has no database", "pass each database that the function reads")
 	}
 
 	options.Timeout = cmp.Or(options.Timeout, 30*time.Second)
 	options.PauseLimit = cmp.Or(options.PauseLimit, 500*time.Millisecond)
-	s := &snapshot{client: c, options: options}
+	s := &snapshot{process: p, options: options}
 
 	for _, db := range databases {
 		resource := db.resource()
@@ -183,7 +183,7 @@ func (s *snapshot) open(ctx context.Context) error {
 func (s *snapshot) finalError(ctx context.Context, err error) error {
 	var writer unheldWriter
 	switch {
-	case s.client.ctx.Err() != nil:
+	case s.process.ctx.Err() != nil:
 		return errs.BadOptions.With(errs.ErrClosed, "create a new client")
 	case ctx.Err() == context.Canceled:
 		return beginFailure("snapshot", ctx.Err())
@@ -258,7 +258,7 @@ func (s *snapshot) awaitLeader(ctx context.Context) (*session.Session, error) {
 	ctx, cancel := context.WithTimeout(ctx, session.CallTimeout)
 	defer cancel()
 
-	leader, err := s.client.cluster.SessionUnlessOutage(ctx)
+	leader, err := s.process.cluster.SessionUnlessOutage(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("no leader is reachable: %w", err)
 	}
@@ -314,7 +314,7 @@ func (s *snapshot) requestHold(leader *session.Session, deadline time.Time) (gra
 		"wait_ms":       wait.Milliseconds(),
 		"allow_unknown": s.options.AllowUnknown,
 	}
-	err = s.client.cluster.CallOn(leader.Ctx, leader, session.Request{Path: "/v1/holds", Body: body, Wait: wait}, &granted)
+	err = s.process.cluster.CallOn(leader.Ctx, leader, session.Request{Path: "/v1/holds", Body: body, Wait: wait}, &granted)
 	return granted, err
 }
 
@@ -325,7 +325,7 @@ func (s *snapshot) releaseHold(leader *session.Session, id string) error {
 		Reason string
 	}
 	r := session.Request{Method: "DELETE", Path: "/v1/holds/" + url.PathEscape(id)}
-	if err := s.client.cluster.CallOn(context.Background(), leader, r, &response); err != nil {
+	if err := s.process.cluster.CallOn(context.Background(), leader, r, &response); err != nil {
 		// Use %v to hide the code, which could pass for a rejection of the snapshot.
 		return fmt.Errorf("the release of the hold failed: %v", err)
 	}

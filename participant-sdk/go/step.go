@@ -51,23 +51,24 @@ func RegisterStep[In, Out any](ctx context.Context, db Database, action string, 
 	if err := r.db.EnsureTableID(ctx); err != nil {
 		return err
 	}
-	return step.register(r.client, r, r.name+"/"+action)
+	return step.register(r.process, r, r.name+"/"+action)
 }
 
 // RegisterPlainStep serves the step "<service>/<action>" without a database. Its callbacks must be
 // idempotent, and Compensate must also handle a step that never ran; see [IdempotencyKey].
 func RegisterPlainStep[In, Out any](c *Client, name string, step Step[In, Out]) error {
-	return step.register(c, nil, name)
+	return step.register(c.process, nil, name)
 }
 
 // stepHandler is a Step on JSON.
 type stepHandler struct {
+	process    *process
 	resource   *Resource // nil for a plain step
 	execute    func(ctx context.Context, input []byte) ([]byte, error)
 	compensate func(ctx context.Context, input, output []byte) error
 }
 
-func (s Step[In, Out]) register(c *Client, r *Resource, name string) error {
+func (s Step[In, Out]) register(p *process, r *Resource, name string) error {
 	service, action, _ := strings.Cut(name, "/")
 	if checkName(service) != nil || checkName(action) != nil || strings.Contains(action, "/") {
 		return errs.BadOptions.With("the step name '"+name+"' is invalid",
@@ -77,14 +78,14 @@ func (s Step[In, Out]) register(c *Client, r *Resource, name string) error {
 		return err
 	}
 
-	h := stepHandler{resource: r}
+	h := stepHandler{process: p, resource: r}
 	h.execute = func(ctx context.Context, rawInput []byte) ([]byte, error) {
 		return s.executeJSON(ctx, name, rawInput)
 	}
 	if s.Compensate != nil {
 		h.compensate = s.compensateJSON
 	}
-	return announce(c, c.steps, name, h)
+	return announce(p, p.steps, name, h.run)
 }
 
 func (s Step[In, Out]) executeJSON(ctx context.Context, name string, rawInput []byte) ([]byte, error) {
@@ -123,10 +124,10 @@ func (s Step[In, Out]) compensateJSON(ctx context.Context, rawInput, rawOutput [
 
 var errOtherAttempt = errors.New("another attempt at the step is running")
 
-// runStep executes or compensates a step, and reports the result.
-func (c *Client) runStep(cmd *wire.Command) {
-	h := lookUp(c, c.steps, cmd.Resource)
-	ctx, span := c.startSpan(c.ctx, "vow.saga_step", cmd.Traceparent)
+// run executes or compensates the step, and reports the result. A handler without callbacks declines the command.
+func (h stepHandler) run(cmd *wire.Command) {
+	p := h.process
+	ctx, span := p.startSpan(p.ctx, "vow.saga_step", cmd.Traceparent)
 
 	var output []byte
 	outcome := Outcome("completed")
@@ -154,8 +155,8 @@ func (c *Client) runStep(cmd *wire.Command) {
 	case errs.As[*refusal](err) != nil && cmd.Action == wire.ExecuteStep && cmd.Step.MayRefuse:
 		result.Refused = true
 		failure = "refused"
-	case err != nil && c.ctx.Err() == nil:
-		c.log.WarnContext(ctx, "a saga step failed",
+	case err != nil && p.ctx.Err() == nil:
+		p.log.WarnContext(ctx, "a saga step failed",
 			"saga", cmd.Step.Saga, "step", cmd.Resource, "error", err)
 	}
 
@@ -164,7 +165,7 @@ func (c *Client) runStep(cmd *wire.Command) {
 
 	// A duplicate leaves the report to the attempt that holds the row.
 	if outcome != "duplicate" {
-		c.cluster.Report(result, session.NoDelay)
+		p.cluster.Report(result, session.NoDelay)
 	}
 }
 

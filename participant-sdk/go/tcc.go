@@ -99,7 +99,7 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 	}
 
 	// Claim the branch before its row exists, so that recovery leaves it alone.
-	r.client.branches.claim(b.BranchID.String(), nil) // cannot fail, because the nonce is new
+	r.process.branches.claim(b.BranchID.String(), nil) // cannot fail, because the nonce is new
 
 	// Hand the branch to the transaction on return. If the try panics, err keeps this initial value, and
 	// prevents the commit.

@@ -27,14 +27,19 @@ type span struct {
 	finish     EndSpan
 }
 
-func (c *Client) startSpan(ctx context.Context, name, traceparent string) (context.Context, *span) {
-	if c.config.Tracer == nil {
+// tracing starts the spans of a client.
+type tracing struct {
+	tracer Tracer // may be nil
+}
+
+func (t tracing) startSpan(ctx context.Context, name, traceparent string) (context.Context, *span) {
+	if t.tracer == nil {
 		return ctx, nil
 	}
 
 	var s *span
 	_ = errs.Protect(func() error {
-		child, end := c.config.Tracer.Start(ctx, name, traceparent)
+		child, end := t.tracer.Start(ctx, name, traceparent)
 		if child != nil {
 			ctx = child
 			s = &span{attributes: map[string]string{}, finish: end}
@@ -44,10 +49,10 @@ func (c *Client) startSpan(ctx context.Context, name, traceparent string) (conte
 	return ctx, s
 }
 
-func (c *Client) traceparent(ctx context.Context) (value string) {
-	if c.config.Tracer != nil {
+func (t tracing) traceparent(ctx context.Context) (value string) {
+	if t.tracer != nil {
 		_ = errs.Protect(func() error {
-			value = c.config.Tracer.Traceparent(ctx)
+			value = t.tracer.Traceparent(ctx)
 			return nil
 		})
 	}

@@ -18,7 +18,7 @@ import (
 // goroutine that calls run.
 type transaction struct {
 	// These never change once the function runs.
-	client     *Client
+	process    *process
 	name, xid  string
 	path       uint64
 	deadline   time.Time
@@ -72,16 +72,16 @@ type effects struct {
 }
 
 // newTransaction returns this process's part of a transaction. The session converts the deadline to the local clock.
-func (c *Client) newTransaction(s *session.Session, name string, x wire.XID) *transaction {
+func (p *process) newTransaction(s *session.Session, name string, x wire.XID) *transaction {
 	deadline := s.LocalTime(x.DeadlineMs())
-	return &transaction{client: c, name: name, xid: x.String(), deadline: deadline, registered: x.Registered()}
+	return &transaction{process: p, name: name, xid: x.String(), deadline: deadline, registered: x.Registered()}
 }
 
 // run calls fn, prepares the branches, and calls decide. Even after a panic, it rolls back or releases every
 // branch.
 func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn, decide func(context.Context) error,
 ) (err error) {
-	ctx, span := t.client.startSpan(ctx, spanName, traceparent)
+	ctx, span := t.process.startSpan(ctx, spanName, traceparent)
 	work, cancel := context.WithDeadline(withScope(ctx, t), t.deadline)
 	t.work = work
 
@@ -139,7 +139,7 @@ func (t *transaction) checkReachable(ctx context.Context) error {
 	var err error
 	if t.needsCoordinator() {
 		// Allow some time even after the deadline, so that a late transaction is not mistaken for an outage.
-		_, err = t.client.awaitSession(ctx, t.name, max(time.Until(t.deadline), session.CallTimeout))
+		_, err = t.process.awaitSession(ctx, t.name, max(time.Until(t.deadline), session.CallTimeout))
 	}
 	return cmp.Or(t.checkCancelled(ctx), err)
 }

@@ -284,7 +284,7 @@ func (t *transaction) warnIfWritten(ctx context.Context, host string) {
 	if t.registered {
 		remedy = "if both calls use the same rows, do their work in one call"
 	}
-	t.client.warnOnce(ctx, "a transaction calls a service again after a write; the call cannot see that write, "+
+	t.process.warnOnce(ctx, "a transaction calls a service again after a write; the call cannot see that write, "+
 		"and waits for its locks; "+remedy, "host", host)
 }
 
@@ -401,7 +401,7 @@ func Call(ctx context.Context, target string,
 		return err
 	}
 	headers := map[string]string{ContextHeader: wire.FormatContext(t.xid, wire.CallPath(t.path, index)), XIDHeader: t.xid}
-	if traceparent := t.client.traceparent(ctx); traceparent != "" {
+	if traceparent := t.process.traceparent(ctx); traceparent != "" {
 		headers["traceparent"] = traceparent
 	}
 
