@@ -5,76 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
-	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
 )
-
-const maxRemembered = 4096 // finished branches in one generation
-
-// unfinished is the action with which a branch is released while its phase two is still open.
-const unfinished wire.Action = ""
-
-// branchTable keeps commands away from the branches that this process is working on.
-type branchTable struct {
-	mu              sync.Mutex
-	inUse           map[string]func()      // by prepared name, with the function that waits for the release
-	finished, older map[string]wire.Action // two generations of the action that finished each branch
-}
-
-// claim marks a branch as in use, and reports whether it was free. Otherwise a non-nil waiter runs after the
-// release.
-func (t *branchTable) claim(name string, waiter func()) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	_, used := t.inUse[name]
-	if !used {
-		t.inUse[name] = nil
-	} else if waiter != nil {
-		t.inUse[name] = waiter
-	}
-	return !used
-}
-
-func (t *branchTable) isEmpty() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.inUse) == 0
-}
-
-func (t *branchTable) isInUse(name string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	_, used := t.inUse[name]
-	return used
-}
-
-func (t *branchTable) wasFinished(name string, action wire.Action) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.finished[name] == action || t.older[name] == action
-}
-
-// release marks a branch as free, remembers how it was finished, and returns the function that waited for it.
-func (t *branchTable) release(name string, finishedBy wire.Action) func() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	waiter := t.inUse[name]
-	delete(t.inUse, name)
-
-	if finishedBy != unfinished {
-		if t.finished == nil || len(t.finished) == maxRemembered {
-			t.older = t.finished
-			t.finished = map[string]wire.Action{}
-		}
-		t.finished[name] = finishedBy
-	}
-	return waiter
-}
 
 // startOnce runs a command on its own goroutine, unless one with the same key is running.
 func (c *Client) startOnce(key string, cmd *wire.Command, run func(*wire.Command)) bool {
@@ -177,19 +111,4 @@ func (c *Client) startPhaseTwo(cmd *wire.Command, name string) bool {
 // decline requests that the leader send the command to another process.
 func (c *Client) decline(cmd *wire.Command, reason string) {
 	c.cluster.Report(resultOf(cmd, reassign{errors.New(reason)}), session.NoDelay)
-}
-
-// reassign is a failure after which another process should get the command.
-type reassign struct{ error }
-
-func (r reassign) Unwrap() error { return r.error }
-
-// resultOf returns the report for a command that has ended with err.
-func resultOf(cmd *wire.Command, err error) wire.Report {
-	r := wire.Report{BranchID: cmd.BranchID, Action: cmd.Action, Completed: err == nil}
-	if err != nil {
-		r.Error = errs.Brief(err)
-		r.Reassign = errors.As(err, new(reassign))
-	}
-	return r
 }

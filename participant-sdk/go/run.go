@@ -9,7 +9,6 @@ import (
 
 	"vow.invalid/vow/internal/async"
 	"vow.invalid/vow/internal/errs"
-	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
 )
 
@@ -186,28 +185,4 @@ func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*t
 		t.initiator = &initiator{session: s, options: options}
 		return t, nil
 	}
-}
-
-// awaitSession returns the current session. During an outage or after the timeout, it returns an Error for the
-// transaction of this name.
-func (p *process) awaitSession(ctx context.Context, name string, timeout time.Duration) (*session.Session, error) {
-	limited, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-
-	s, err := p.cluster.SessionUnlessOutage(limited)
-	if err != nil {
-		return nil, beginFailure(name, err)
-	}
-	return s, nil
-}
-
-// beginFailure returns the Error for a transaction that got no session, or no xid from the coordinator.
-func beginFailure(name string, err error) error {
-	switch {
-	case session.IsDenied(err):
-		return errs.AccessDenied.With(name, err)
-	case errors.Is(err, context.Canceled):
-		return errs.WithCause(errs.Stopped.With(name), err)
-	}
-	return errs.NoCoordinator.RetryableIf(err != errs.ErrClosed).With(name, err)
 }

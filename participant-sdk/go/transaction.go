@@ -297,21 +297,3 @@ func (t *transaction) adopt(ctx context.Context, b *branch, err error) error {
 	}
 	return late
 }
-
-// inParallel calls fn for all items concurrently, and returns the first error. A panic counts as an error.
-func inParallel[T any](items []T, fn func(T) error) error {
-	results := make([]error, len(items))
-	var group sync.WaitGroup
-	for i, item := range items {
-		call := func() { results[i] = errs.Protect(func() error { return fn(item) }) }
-
-		// The last item uses this goroutine, because a new one must first grow its stack.
-		if i == len(items)-1 {
-			call()
-		} else {
-			group.Go(call)
-		}
-	}
-	group.Wait()
-	return cmp.Or(results...)
-}
