@@ -1,6 +1,7 @@
 package vow
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -111,4 +112,67 @@ func (c *Client) startPhaseTwo(cmd *wire.Command, name string) bool {
 // decline requests that the leader send the command to another process.
 func (c *Client) decline(cmd *wire.Command, reason string) {
 	c.cluster.Report(resultOf(cmd, reassign{errors.New(reason)}), session.NoDelay)
+}
+
+// dropShared removes the shared branch that a command names, if this process has it.
+func (p *process) dropShared(cmd *wire.Command) error {
+	s, err := p.takeShared(cmd.Key(), cmd.Resource, nil)
+	if s != nil {
+		s.remove()
+	}
+	return err
+}
+
+// prepareShared executes the command prepare: it votes for a shared branch or a receipt.
+func (c *Client) prepareShared(cmd *wire.Command) {
+	if cmd.Branch != wire.BranchName(sharedPath, cmd.Resource) {
+		c.respondWithVote(cmd, wire.Vote{
+			Preparation: wire.Preparation{Branch: cmd.Branch, Nonce: receiptNonce},
+			Resource:    cmd.Resource,
+			Kind:        "read_only",
+			Enlistment:  receiptEnlistment,
+		})
+		return
+	}
+
+	s, err := c.takeShared(cmd.Key(), cmd.Resource, nil)
+	if err != nil {
+		c.cluster.Report(resultOf(cmd, err), session.NoDelay)
+		return
+	}
+
+	// Start with a refusal, which stands if the branch is lost or fails to prepare.
+	unprepared := wire.Preparation{Branch: cmd.Branch, Nonce: wire.NewNonce()}
+	ballot := wire.Vote{Preparation: unprepared, Resource: cmd.Resource, Kind: "refused"}
+	if s != nil {
+		ballot.Preparation = s.Preparation
+		ballot.Enlistment = s.enlistment
+		if s.prepareOnce(cmd.Traceparent) {
+			ballot.Kind = "prepared"
+		}
+	}
+
+	v := c.respondWithVote(cmd, ballot)
+	switch {
+	case s == nil:
+	case !s.isPrepared:
+		s.remove()
+	default:
+		// After any verdict other than a rollback, or none, the vote may count, so the branch stays prepared.
+		s.release(unfinished)
+		s.put()
+		if v.Verdict == "rolled_back" {
+			c.dispatch(&wire.Command{BranchID: s.BranchID, Action: wire.Rollback, Resource: cmd.Resource})
+		}
+	}
+}
+
+// respondWithVote sends the vote and the report for the command prepare. Without a response, the verdict is zero.
+func (p *process) respondWithVote(cmd *wire.Command, ballot wire.Vote) wire.Verdict {
+	ctx, cancel := context.WithTimeout(p.ctx, session.CallTimeout)
+	defer cancel()
+
+	v, err := p.cluster.SendVote(ctx, cmd.XID, ballot)
+	p.cluster.Report(resultOf(cmd, err), session.NoDelay)
+	return v
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"vow.invalid/vow/internal/async"
-	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
@@ -120,20 +119,6 @@ func (t *transaction) preparations() []wire.Preparation {
 	return slices.Compact(list)
 }
 
-// commit ends the initiator's transaction, whose branches are prepared.
-func (t *transaction) commit(ctx context.Context) error {
-	if t.registered {
-		return t.commitRegistered(ctx)
-	}
-	if !t.needsCoordinator() {
-		return nil
-	}
-
-	body := wire.Object{"preparations": t.preparations()}
-	body.Set(t.sagas != nil, "sagas", t.sagas)
-	return t.requestCommit(ctx, body)
-}
-
 // requestCommit sends the commit request, and executes the verdict.
 func (t *transaction) requestCommit(ctx context.Context, body wire.Object) error {
 	body = t.describe(ctx, body)
@@ -242,144 +227,4 @@ func (t *transaction) execute(ctx context.Context, action wire.Action) bool {
 	ctx = context.WithoutCancel(ctx)
 	err := inParallel(t.branches, func(b *branch) error { return b.finishAndReport(ctx, action, delay) })
 	return err == nil
-}
-
-// WaitForOutcome waits until a transaction has committed or rolled back, or ctx ends. Call it with [Error.XID]
-// after [ErrOutcomeUnknown]. The result is [Unknown] exactly if the error is not nil.
-func (c *Client) WaitForOutcome(ctx context.Context, xid string) (Outcome, error) {
-	v, err := c.cluster.Decide(ctx, session.OutcomeRequest(xid))
-	switch {
-	case err != nil:
-		return Unknown, errs.InDoubt.With(xid, err)
-	case v.Verdict == "committed":
-		return Committed, nil
-	case v.Verdict == "rolled_back" || v.Verdict == "nothing_to_commit":
-		return RolledBack, nil
-	}
-	return Unknown, v.AsError(xid, Unknown)
-}
-
-// AfterCommit arranges for fn to run once the transaction in ctx has committed, for example to invalidate a
-// cache or to send a mail. fn gets a context without a transaction, and its error is logged. It is lost if the
-// process exits first or the outcome is unknown, so work that must happen belongs in a saga.
-//
-// In the process that began the transaction, fn runs before [Client.Run] returns. In a called service, it runs
-// on another goroutine, and only if the transaction has a branch or a saga in any service.
-//
-// If a transaction of the application, such as an sql.Tx, has uncommitted writes, its rollback drops fn. If it
-// is open without any, its rollback prevents the commit. The rollback of a nested transaction does neither.
-//
-// In a request without a transaction, or after [WithoutTransaction], AfterCommit calls fn immediately, and
-// returns its error.
-func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
-	const what = "vow.AfterCommit"
-
-	switch scope := scopeOf(ctx).(type) {
-	case outside:
-		if err := checkBypass(ctx, what); err != nil {
-			return err
-		}
-		return fn(ctx)
-	case *local:
-		return errs.BadOptions.With("cannot use "+what+" in a step, a TCC callback or a local transaction",
-			"move the work to a later saga step, or run it after the local transaction")
-	case *transaction:
-		if err := scope.enter(what, noUpdate); err != nil {
-			return err
-		}
-
-		owners := scope.owners(ctx)
-		callback := func(ctx context.Context) error {
-			if slices.ContainsFunc(owners, func(tx *database.Tx) bool { return tx.IsUndone }) {
-				return nil
-			}
-			return fn(ctx)
-		}
-		return scope.leave(what, nil, func() {
-			scope.callbacks = append(scope.callbacks, callback)
-			scope.noteEnclosing(owners)
-		})
-	}
-
-	// The caller may have lost the context of a transaction that has not committed yet.
-	return errs.TransactionRequired.With(what)
-}
-
-// owners returns each Tx of the transaction that has uncommitted writes.
-func (t *transaction) owners(ctx context.Context) (owners []*database.Tx) {
-	t.mu.Lock()
-	accesses := t.accesses
-	t.mu.Unlock()
-
-	for _, a := range accesses {
-		if tx := a.Owner(ctx); tx != nil {
-			owners = append(owners, tx)
-		}
-	}
-	return owners
-}
-
-// noteEnclosing makes the commit depend on each open Tx that may write, apart from the exceptions. It requires t.mu.
-func (t *transaction) noteEnclosing(exceptions []*database.Tx) {
-	for _, a := range t.accesses {
-		for _, tx := range a.OpenTxs() {
-			if !tx.IsReadOnly && !slices.Contains(exceptions, tx) {
-				t.enclosing = append(t.enclosing, tx)
-			}
-		}
-	}
-}
-
-// checkEnclosing fails if a saga or a callback may belong to a Tx that has rolled back. Dropping it would be wrong if
-// that Tx is another goroutine's. The work must have stopped.
-func (t *transaction) checkEnclosing() error {
-	for _, tx := range t.enclosing {
-		if tx.IsUndone {
-			return errs.BadOptions.With(
-				"a database session of "+tx.Access.DB.Name+" has rolled back, but was open during StartSaga or AfterCommit",
-				"call them after the session has committed, or return the session's error from the transaction")
-		}
-	}
-	return nil
-}
-
-// runCallbacks calls the functions of AfterCommit in order.
-func (t *transaction) runCallbacks(ctx context.Context) {
-	for _, callback := range t.callbacks {
-		err := errs.Protect(func() error { return callback(WithoutTransaction(ctx)) })
-		if err != nil {
-			t.process.log.ErrorContext(ctx, "a callback of AfterCommit failed",
-				"name", t.name, "xid", t.xid, "error", err)
-		}
-	}
-}
-
-// runCallbacksLater runs the callbacks of a called service if its transaction commits. It polls the outcome,
-// because the commands for the service's branches may go to another process.
-func (t *transaction) runCallbacksLater(ctx context.Context) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	defer context.AfterFunc(t.process.ctx, cancel)()
-
-	committed := false
-	giveUp := t.deadline.Add(defaultOutcomeTimeout)
-	for polls := 0; time.Now().Before(giveUp); polls++ {
-		if !async.Sleep(ctx, async.Backoff(polls, session.RetryPause, time.Second)) {
-			return
-		}
-		v := t.process.cluster.PeekOutcome(ctx, t.xid)
-
-		// Like the initiator, wait a little for the branches, so that the callbacks see their changes.
-		if v.Verdict == "committed" && !committed {
-			committed = true
-			giveUp = time.Now().Add(confirmTimeout)
-		}
-		if v.IsOutcome() && (!committed || v.Unfinished == 0) {
-			break
-		}
-	}
-
-	if committed {
-		t.runCallbacks(ctx)
-	}
 }

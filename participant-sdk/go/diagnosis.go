@@ -5,19 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
+	"vow.invalid/vow/internal/async"
 	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/wire"
 )
-
-// symptoms are observations that explain a failure, or rule out a retry. Any goroutine may record them.
-type symptoms struct {
-	hung         atomic.Bool           // the work was blocked until the deadline, as a retry would probably be
-	wroteBeside  atomic.Bool           // a write has left the transaction, on a database on which it has a branch
-	selfDeadlock atomic.Pointer[Error] // a statement has waited for an earlier call of this transaction
-}
 
 // noteWriteBeside records a write to the resource with a context from [WithoutTransaction].
 func (t *transaction) noteWriteBeside(r *Resource) {
@@ -116,4 +110,38 @@ func (t *transaction) blameTransient(ctx context.Context, failure error) error {
 		return t.classify(ctx, transient)
 	}
 	return failure
+}
+
+// willRetry reports whether another attempt follows this one, which has failed with err.
+func (t *transaction) willRetry(err error) bool {
+	if !t.initiator.mayRetry || !canRetry(err) || t.symptoms.hung.Load() {
+		return false
+	}
+
+	// Retries would occupy the caller for the whole outage of the coordinator.
+	return errs.As[*Error](err).Code != errs.CodeNoCoordinator
+}
+
+// The checks for a self-deadlock slow down, because pg_locks is expensive when many transactions wait.
+const (
+	firstDeadlockCheck = 200 * time.Millisecond
+	maxDeadlockCheck   = 800 * time.Millisecond
+)
+
+// watchForSelfDeadlock detects that a statement waits for a lock of an earlier, unshared call. Its lock timeout
+// is then VOW-5060, because every retry would wait again. It returns when the handler does.
+func (t *transaction) watchForSelfDeadlock(access *database.Access, pid uint32) {
+	db := access.DB
+
+	for pause := firstDeadlockCheck; async.Sleep(t.work, pause); pause = min(2*pause, maxDeadlockCheck) {
+		if !access.IsBusy() {
+			continue
+		}
+
+		// Best effort: without the result, the lock timeout is retried. A cancellation would close the connection.
+		if db.WaitsForTransaction(context.WithoutCancel(t.work), pid, t.xid, wire.BranchName(t.path, db.Name)) {
+			t.symptoms.selfDeadlock.Store(errs.SelfDeadlock.With(db.Name))
+			return
+		}
+	}
 }

@@ -1,6 +1,11 @@
 package vow
 
-import "vow.invalid/vow/internal/errs"
+import (
+	"cmp"
+	"errors"
+
+	"vow.invalid/vow/internal/errs"
+)
 
 // The classes of an [Error], for use with [errors.Is].
 var (
@@ -43,6 +48,24 @@ const (
 // With [errors.Is], a *Error matches its class, such as [ErrRolledBack], and the underlying error of the driver,
 // the network, the context or the application.
 type Error = errs.Error
+
+// Refuse returns the error with which a step declines for a business reason. The step is rolled back, and the
+// saga compensates its earlier steps. After the saga's pivot, a refusal is retried like any other error.
+// [WriteError] responds to it with the status 422.
+func Refuse(reason string) error { return &refusal{cmp.Or(reason, "refused")} }
+
+type refusal struct{ reason string }
+
+func (r *refusal) Error() string { return r.reason }
+
+// errPanicked is the result that deferred cleanup sees while a panic of the application unwinds the stack.
+var errPanicked = errors.New("the function panicked")
+
+// canRetry is false after an unknown outcome, because that attempt may have committed.
+func canRetry(err error) bool {
+	e := errs.As[*Error](err)
+	return e != nil && e.Retryable && e.Outcome == RolledBack
+}
 
 // Must returns v, or panics if err is not nil. It shortens the startup of a program.
 func Must[T any](v T, err error) T {

@@ -3,7 +3,6 @@ package vow
 import (
 	"context"
 	"fmt"
-	"sync"
 
 	"vow.invalid/vow/adapter"
 	"vow.invalid/vow/internal/database"
@@ -34,16 +33,6 @@ func (r *Resource) FenceToken(ctx context.Context, name string, token uint64) er
 		scope.fences.add(name, token)
 	}
 	return nil
-}
-
-// fenceSet is the locks with which a transaction has fenced.
-type fenceSet struct{ tokens sync.Map }
-
-func (s *fenceSet) add(name string, token uint64) { s.tokens.Store(name, token) }
-
-func (s *fenceSet) has(name string, token uint64) bool {
-	fenced, _ := s.tokens.Load(name)
-	return fenced == token
 }
 
 // raiseFence records the token in the transaction in ctx, and fails if the database has seen a later one.

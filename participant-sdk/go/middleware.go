@@ -20,8 +20,6 @@ import (
 	"vow.invalid/vow/internal/wire"
 )
 
-const defaultMaxBody = 16 << 20
-
 // ServeOptions configures the middleware of a server or a route. The zero value of a field selects its default.
 type ServeOptions struct {
 	// Trusted reports whether the sender of a request may attach a transaction to it. Authenticate the calling

@@ -7,9 +7,6 @@ package vow
 import (
 	"cmp"
 	"context"
-	"io"
-	"net/http"
-	"strings"
 	"time"
 
 	"vow.invalid/vow/internal/async"
@@ -40,21 +37,6 @@ type seataKey struct{}
 func Seata(ctx context.Context) context.Context { return context.WithValue(ctx, seataKey{}, true) }
 
 func isSeataCall(ctx context.Context) bool { return ctx.Value(seataKey{}) != nil }
-
-// preventReplay keeps net/http from sending the request again when a reused connection closes without a response.
-// It does that to a request that looks idempotent, unless it cannot rewind the body.
-func preventReplay(request *http.Request) {
-	_, hasKey := request.Header["Idempotency-Key"]
-	_, hasExtensionKey := request.Header["X-Idempotency-Key"]
-	if isUnsafe(request.Method) && !hasKey && !hasExtensionKey {
-		return
-	}
-
-	request.GetBody = nil
-	if request.Body == nil || request.Body == http.NoBody {
-		request.Body = io.NopCloser(strings.NewReader("")) // a GET is still sent without a body
-	}
-}
 
 // beginRegistered requests an xid from the coordinator. If a response is lost, the unused transaction expires.
 func (p *process) beginRegistered(ctx context.Context, name string, options RunOptions) (*transaction, error) {
@@ -101,29 +83,6 @@ func (t *transaction) claimPath(ctx context.Context) error {
 	}
 	time.AfterFunc(time.Until(t.deadline), func() { served.Delete(key) })
 	return nil
-}
-
-// register sends the vote of one branch, and returns nil if the leader has accepted it.
-//
-// It rolls the branch back only on the verdict for this vote. The transaction can commit between two votes, so the
-// verdict for another branch says nothing about this one.
-func (t *transaction) register(ctx context.Context, b *branch) error {
-	v, err := t.process.cluster.SendVote(ctx, t.xid, b.preparedVote())
-	if v.Verdict == "rolled_back" {
-		// Best effort: if the rollback fails, recovery rolls the branch back.
-		_ = b.finishAndReport(context.WithoutCancel(ctx), wire.Rollback, session.ReportDelay)
-	} else {
-		t.mayHaveRegistered.Store(true)
-	}
-
-	// An initiator knows the outcome whatever the result is, because it will not request the commit.
-	switch {
-	case t.initiator == nil || v.Verdict == "accepted":
-		return t.checkAccepted(v, err)
-	case err != nil:
-		return errs.DeadlinePassed.With(b.resource.name, "vote")
-	}
-	return v.AsError(t.name, RolledBack)
 }
 
 // commitRegistered votes like a called service, and requests the commit. It does so even without a known branch,

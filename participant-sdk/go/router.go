@@ -130,6 +130,24 @@ func (r *Resource) checkOutside(ctx context.Context, statement string) error {
 	return errs.UnmarkedContext.With(r.name)
 }
 
+// checkBypass rejects an effect with the context of a request that is running a transaction, and prevents that
+// commit. Usually a closure has captured the wrong context, and the effect would survive a rollback.
+func checkBypass(ctx context.Context, target string) (err error) {
+	scope, _ := scopeOf(ctx).(outside)
+	for _, inner := range scope.running() {
+		if snapshotOf(inner) != nil {
+			continue // a snapshot has no rollback that the effect could survive
+		}
+
+		bypass := errs.UnmarkedContext.With(target)
+		bypass.Message = "cannot use " + target + " with the context of a request that is running a transaction"
+		bypass.Remedy = "pass the context that the transaction's function or handler receives; " +
+			"for work that must take effect by itself, use vow.WithoutTransaction"
+		err = database.PreventCommit(inner, bypass)
+	}
+	return err
+}
+
 // logUnmarked logs each statement once. It omits the text from the first string literal on, which may be
 // confidential.
 func (r *Resource) logUnmarked(ctx context.Context, statement string) {

@@ -9,35 +9,9 @@ import (
 
 	"vow.invalid/vow/internal/async"
 	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
 )
-
-const defaultMaxAttempts = 12
-
-// Mode selects what a function or route does without a transaction. In every mode, it joins an existing one.
-type Mode string
-
-// The modes of functions and routes.
-const (
-	Supports  Mode = "supports"  // runs without a transaction; the default of routes
-	Required  Mode = "required"  // begins a transaction; the default of functions
-	Mandatory Mode = "mandatory" // fails
-)
-
-// RunOptions configures a transaction. The zero value of a field selects its default.
-type RunOptions struct {
-	Mode           Mode              // Required
-	Timeout        time.Duration     // limits each attempt; 60 s
-	MaxAttempts    int               // 12
-	OutcomeTimeout time.Duration     // for which a lost outcome is queried after the deadline; 30 s
-	Labels         map[string]string // up to 15 search terms, such as {"order": "4711"}
-
-	// Registered begins a transaction that services with Seata's client can join. Its begin and each of its
-	// branches cost a log record. It cannot start sagas or share branches, and has no labels.
-	Registered bool
-}
-
-func (o RunOptions) timeout() time.Duration { return cmp.Or(o.Timeout, time.Minute) }
 
 // Run calls fn in a new transaction, and commits it if fn returns nil. It returns nil after the commit, once
 // the changes are visible in every database, or after 5 s if a participant does not confirm them.
@@ -55,9 +29,6 @@ func (o RunOptions) timeout() time.Duration { return cmp.Or(o.Timeout, time.Minu
 func (c *Client) Run(ctx context.Context, name string, fn func(context.Context) error) error {
 	return c.RunWith(ctx, name, RunOptions{}, fn)
 }
-
-// errPanicked is the result that deferred cleanup sees while a panic of the application unwinds the stack.
-var errPanicked = errors.New("the function panicked")
 
 // RunWith is like [Client.Run], with options.
 func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, fn func(context.Context) error) error {
@@ -82,6 +53,21 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 	}
 	return errs.BadOptions.With(fmt.Sprintf("the mode %q is unknown", options.Mode),
 		"use vow.Supports, vow.Required or vow.Mandatory")
+}
+
+// WaitForOutcome waits until a transaction has committed or rolled back, or ctx ends. Call it with [Error.XID]
+// after [ErrOutcomeUnknown]. The result is [Unknown] exactly if the error is not nil.
+func (c *Client) WaitForOutcome(ctx context.Context, xid string) (Outcome, error) {
+	v, err := c.cluster.Decide(ctx, session.OutcomeRequest(xid))
+	switch {
+	case err != nil:
+		return Unknown, errs.InDoubt.With(xid, err)
+	case v.Verdict == "committed":
+		return Committed, nil
+	case v.Verdict == "rolled_back" || v.Verdict == "nothing_to_commit":
+		return RolledBack, nil
+	}
+	return Unknown, v.AsError(xid, Unknown)
 }
 
 // runAttempts runs fn in new transactions, until one commits or must not be retried.
@@ -134,33 +120,6 @@ func (c *Client) rehearse(ctx context.Context, name string, options RunOptions, 
 		refuse := func(context.Context) error { return errors.New("the attempt was a rehearsal") }
 		_ = t.run(ctx, "vow.attempt", "", fn, refuse)
 	}
-}
-
-// join runs a nested function or handler. Its failure prevents the commit, even if the outer code hides it.
-func (t *transaction) join(ctx context.Context, name string, fn func(context.Context) error) (err error) {
-	if err := t.enter(name, noUpdate); err != nil {
-		return err
-	}
-
-	err = errPanicked
-	defer func() { err = t.leave(name, t.classify(ctx, err), noUpdate) }()
-	return fn(ctx)
-}
-
-// willRetry reports whether another attempt follows this one, which has failed with err.
-func (t *transaction) willRetry(err error) bool {
-	if !t.initiator.mayRetry || !canRetry(err) || t.symptoms.hung.Load() {
-		return false
-	}
-
-	// Retries would occupy the caller for the whole outage of the coordinator.
-	return errs.As[*Error](err).Code != errs.CodeNoCoordinator
-}
-
-// canRetry is false after an unknown outcome, because that attempt may have committed.
-func canRetry(err error) bool {
-	e := errs.As[*Error](err)
-	return e != nil && e.Retryable && e.Outcome == RolledBack
 }
 
 // begin starts an attempt. For a native one, it generates an xid from the current session, and sends no request.

@@ -36,24 +36,6 @@ func callInside(outer, inner context.Context, fn func(context.Context) error) er
 	return fn(inner)
 }
 
-// checkBypass rejects an effect with the context of a request that is running a transaction, and prevents that
-// commit. Usually a closure has captured the wrong context, and the effect would survive a rollback.
-func checkBypass(ctx context.Context, target string) (err error) {
-	scope, _ := scopeOf(ctx).(outside)
-	for _, inner := range scope.running() {
-		if snapshotOf(inner) != nil {
-			continue // a snapshot has no rollback that the effect could survive
-		}
-
-		bypass := errs.UnmarkedContext.With(target)
-		bypass.Message = "cannot use " + target + " with the context of a request that is running a transaction"
-		bypass.Remedy = "pass the context that the transaction's function or handler receives; " +
-			"for work that must take effect by itself, use vow.WithoutTransaction"
-		err = database.PreventCommit(inner, bypass)
-	}
-	return err
-}
-
 // scopeOf returns the *transaction, the *local, the *snapshot or the outside of a context. An unmarked context
 // yields nil.
 func scopeOf(ctx context.Context) any { return ctx.Value(adapter.ContextKey) }
@@ -68,11 +50,6 @@ func withScope(ctx context.Context, scope any) context.Context {
 	return context.WithValue(ctx, adapter.ContextKey, scope)
 }
 
-func transactionOf(ctx context.Context) *transaction {
-	t, _ := scopeOf(ctx).(*transaction)
-	return t
-}
-
 // noTransaction returns the error for an operation that needs a transaction.
 func noTransaction(ctx context.Context, what string) error {
 	if scope, _ := scopeOf(ctx).(outside); scope.request != "" {
@@ -82,21 +59,12 @@ func noTransaction(ctx context.Context, what string) error {
 		"pass the context from Client.Run or the callback; in a handler, use Client.Middleware and r.Context()")
 }
 
-// XID returns the ID of the transaction in ctx, or "" if there is none.
-func XID(ctx context.Context) string {
-	if t := transactionOf(ctx); t != nil {
-		return t.xid
-	}
-	return ""
-}
+// fenceSet is the locks with which a transaction has fenced.
+type fenceSet struct{ tokens sync.Map }
 
-// WithoutTransaction returns a context for work that belongs to no transaction, even if ctx has one. Use it for
-// requests to third parties, and for the writes of jobs, migrations and tests, which then commit by themselves.
-// It also leaves a snapshot.
-func WithoutTransaction(ctx context.Context) context.Context {
-	var scope outside
-	if t := transactionOf(ctx); t != nil {
-		scope.hidden = t
-	}
-	return withScope(ctx, scope)
+func (s *fenceSet) add(name string, token uint64) { s.tokens.Store(name, token) }
+
+func (s *fenceSet) has(name string, token uint64) bool {
+	fenced, _ := s.tokens.Load(name)
+	return fenced == token
 }

@@ -3,7 +3,6 @@ package vow
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"math/rand/v2"
 	"net/http"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"vow.invalid/vow/internal/errs"
-	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
 )
 
@@ -349,38 +347,4 @@ func (t *transaction) isCleanRejection(err error) bool {
 	mayHaveWork := t.state.mayHaveVoted() || t.calls > 0 || t.relayed
 
 	return isRejection && !hasFailed && !mayHaveWork
-}
-
-// vote sends the votes of a called service, or of a registered transaction's initiator.
-func (t *transaction) vote(ctx context.Context) error {
-	voting, cancel := outlive(ctx, t.deadline.Add(session.CallTimeout))
-	defer cancel()
-
-	t.startVoting()
-	if t.registered {
-		// A cancellation still fails the request, because a caller that has given up on it could commit.
-		err := inParallel(t.branches, func(b *branch) error { return t.register(voting, b) })
-		return cmp.Or(t.checkCancelled(ctx), err)
-	}
-
-	err := inParallel(t.branches, func(b *branch) error {
-		return t.checkAccepted(t.process.cluster.SendVote(voting, t.xid, b.preparedVote()))
-	})
-	if errors.Is(err, ErrRolledBack) {
-		t.execute(ctx, wire.Rollback)
-	}
-	return err
-}
-
-// checkAccepted returns the error for the result of a vote or an enlistment, or nil if the leader has accepted it.
-func (t *transaction) checkAccepted(v wire.Verdict, err error) error {
-	switch {
-	case err != nil:
-		return errs.InDoubt.With(t.name, err)
-	case v.Verdict == "accepted":
-		return nil
-	case v.Verdict == "rolled_back":
-		return v.AsError(t.name, RolledBack)
-	}
-	return v.AsError(t.name, Unknown)
 }

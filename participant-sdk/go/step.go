@@ -35,15 +35,6 @@ func StepWithoutOutput[In any](execute, compensate func(ctx context.Context, inp
 	return step
 }
 
-// Refuse returns the error with which a step declines for a business reason. The step is rolled back, and the
-// saga compensates its earlier steps. After the saga's pivot, a refusal is retried like any other error.
-// [WriteError] responds to it with the status 422.
-func Refuse(reason string) error { return &refusal{cmp.Or(reason, "refused")} }
-
-type refusal struct{ reason string }
-
-func (r *refusal) Error() string { return r.reason }
-
 // RegisterStep serves the step "<name of db>/<action>". Each callback runs in a local transaction, which
 // travels in its context, and takes effect exactly once.
 func RegisterStep[In, Out any](ctx context.Context, db Database, action string, step Step[In, Out]) error {

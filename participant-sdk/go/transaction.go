@@ -3,16 +3,47 @@ package vow
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"vow.invalid/vow/internal/database"
-	"vow.invalid/vow/internal/dialect"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
 )
+
+// state is the progress of this process's part of a transaction. It tells who may still roll back the branches.
+//
+//	working --> preparing --> voting --> committing
+//	                |                        ^
+//	                +------------------------+
+//
+//	From       To          Function         When
+//	working    preparing   stopWork         the function has returned or panicked
+//	preparing  voting      startVoting      before the votes of a called service, or of a registered initiator
+//	preparing  committing  startCommitting  before a native commit request, which carries the votes
+//	voting     committing  startCommitting  before a registered commit request
+//
+// run can return in any state after working, which then shows how far the attempt has come. The outcome is its
+// result, and not a state, because only the coordinator knows it once a vote is out.
+type state int
+
+const (
+	// working means that the function runs. Its goroutines may add branches, calls and sagas.
+	working state = iota
+	// preparing means that further work is rejected. No vote has been sent, so the process may roll back alone.
+	preparing
+	// voting means that a vote may have been sent, so only the coordinator's verdict allows a rollback.
+	voting
+	// committing means that the commit request may also have been sent, so the transaction may have committed.
+	committing
+)
+
+// mayHaveVoted reports whether only the coordinator's verdict allows a rollback.
+func (s state) mayHaveVoted() bool { return s == voting || s == committing }
 
 // transaction is this process's part of one attempt, as the initiator or as a called service. Its owner is the
 // goroutine that calls run.
@@ -71,77 +102,79 @@ type effects struct {
 	writtenHosts []string           // hosts that hold writes in unshared branches
 }
 
+// symptoms are observations that explain a failure, or rule out a retry. Any goroutine may record them.
+type symptoms struct {
+	hung         atomic.Bool           // the work was blocked until the deadline, as a retry would probably be
+	wroteBeside  atomic.Bool           // a write has left the transaction, on a database on which it has a branch
+	selfDeadlock atomic.Pointer[Error] // a statement has waited for an earlier call of this transaction
+}
+
 // newTransaction returns this process's part of a transaction. The session converts the deadline to the local clock.
 func (p *process) newTransaction(s *session.Session, name string, x wire.XID) *transaction {
 	deadline := s.LocalTime(x.DeadlineMs())
 	return &transaction{process: p, name: name, xid: x.String(), deadline: deadline, registered: x.Registered()}
 }
 
-// run calls fn, prepares the branches, and calls decide. Even after a panic, it rolls back or releases every
-// branch.
-func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn, decide func(context.Context) error,
-) (err error) {
-	ctx, span := t.process.startSpan(ctx, spanName, traceparent)
-	work, cancel := context.WithDeadline(withScope(ctx, t), t.deadline)
-	t.work = work
-
-	// Release the branches on every return. If fn panics, err keeps this initial value, so they roll back.
-	err = errPanicked
-	defer func() {
-		t.stopWork(cancel)
-		t.releaseBranches(ctx, err)
-		err = t.explain(err)
-		if err != nil && t.registered {
-			err = t.abort(ctx, err)
-		}
-		err = errs.WithXID(err, t.xid)
-
-		success := Committed
-		if t.initiator == nil {
-			success = "prepared"
-		}
-		span.set("vow.name", t.name).end(t.xid, err, success, errs.OutcomeOf(err))
-	}()
-
-	failure := t.classify(work, callInside(ctx, work, fn))
-	t.stopWork(cancel)
-	if failure != nil {
-		return t.revealEscape(failure)
-	}
-
-	// An operation that failed prevents the commit even if fn has ignored its error.
-	if t.failure != nil {
-		return t.blameTransient(ctx, t.failure)
-	}
-	if err := t.checkEnclosing(); err != nil {
-		return t.blameTransient(ctx, err)
-	}
-
-	// Prepare nothing without a session, because its locks would stay for the whole outage.
-	if err := t.checkReachable(ctx); err != nil {
-		return err
-	}
-	if err := t.prepare(ctx); err != nil {
-		return t.blameTransient(ctx, err)
-	}
-
-	// Check for a cancellation or an outage one last time. No vote has been sent yet, so the branches can still
-	// roll back.
-	if err := t.checkReachable(ctx); err != nil {
-		return err
-	}
-	return decide(ctx)
+func transactionOf(ctx context.Context) *transaction {
+	t, _ := scopeOf(ctx).(*transaction)
+	return t
 }
 
-// checkReachable returns an Error if ctx has ended, or if the transaction has a vote or a commit request to send,
-// and gets no session for it. The work must have stopped.
-func (t *transaction) checkReachable(ctx context.Context) error {
-	var err error
-	if t.needsCoordinator() {
-		// Allow some time even after the deadline, so that a late transaction is not mistaken for an outage.
-		_, err = t.process.awaitSession(ctx, t.name, max(time.Until(t.deadline), session.CallTimeout))
+// XID returns the ID of the transaction in ctx, or "" if there is none.
+func XID(ctx context.Context) string {
+	if t := transactionOf(ctx); t != nil {
+		return t.xid
 	}
-	return cmp.Or(t.checkCancelled(ctx), err)
+	return ""
+}
+
+// WithoutTransaction returns a context for work that belongs to no transaction, even if ctx has one. Use it for
+// requests to third parties, and for the writes of jobs, migrations and tests, which then commit by themselves.
+// It also leaves a snapshot.
+func WithoutTransaction(ctx context.Context) context.Context {
+	var scope outside
+	if t := transactionOf(ctx); t != nil {
+		scope.hidden = t
+	}
+	return withScope(ctx, scope)
+}
+
+// stopWork rejects further work, and takes the connections back from the application. Further calls do nothing.
+func (t *transaction) stopWork(interrupt context.CancelFunc) {
+	t.mu.Lock()
+	if t.state != working {
+		t.mu.Unlock()
+		return
+	}
+	if t.pending > 0 {
+		t.record(errs.IncompleteCall.With(t.name))
+	}
+	t.state = preparing
+	t.mu.Unlock()
+
+	err := database.TakeBack(interrupt, t.accesses...)
+
+	// A goroutine that has outlived the function may still classify its errors.
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.record(err)
+}
+
+// startVoting must precede the first vote.
+func (t *transaction) startVoting() { t.advance(voting, preparing) }
+
+// startCommitting must precede each attempt at the commit request.
+func (t *transaction) startCommitting() { t.advance(committing, preparing, voting, committing) }
+
+// advance changes the state, which must be one of from.
+func (t *transaction) advance(to state, from ...state) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if !slices.Contains(from, t.state) {
+		panic(fmt.Sprintf("vow: a transaction cannot go from state %d to %d", t.state, to))
+	}
+	t.state = to
 }
 
 // needsCoordinator reports whether this part of the transaction ends with a vote or a commit request.
@@ -160,16 +193,6 @@ func (t *transaction) checkCancelled(ctx context.Context) error {
 
 	v := wire.Verdict{Verdict: "rolled_back", Reason: "requested", Message: ctx.Err().Error()}
 	return errs.WithCause(v.AsError(t.name, RolledBack), ctx.Err())
-}
-
-// releaseBranches ends the use of all branches. After a failure before the vote, it rolls them back first.
-func (t *transaction) releaseBranches(ctx context.Context, failure error) {
-	if !t.state.mayHaveVoted() && failure != nil {
-		t.rollBack(context.WithoutCancel(ctx), failure)
-	}
-	for _, b := range t.branches {
-		b.release(unfinished)
-	}
 }
 
 // enter starts an operation that must succeed before the transaction can commit. It calls update under the
@@ -236,64 +259,26 @@ func (t *transaction) leave(what string, err error, update func()) error {
 	return err
 }
 
-// enlist returns the access to the resource's xa branch, which begins with the first call.
-func (t *transaction) enlist(ctx context.Context, r *Resource) (*database.Access, error) {
-	// Without this lock, two goroutines could each begin a branch on the same resource.
-	t.enlisting.Lock()
-	defer t.enlisting.Unlock()
-
-	// Look for an active branch. Every path after a successful enter must call leave, directly or through
-	// adopt. Otherwise the operation stays pending, and the transaction cannot commit.
-	var access *database.Access
-	var share bool
-	err := t.enter(r.name, func() {
-		share = t.service.share
-		for _, existing := range t.accesses {
-			if existing.DB == r.db {
-				access = existing
+// noteEnclosing makes the commit depend on each open Tx that may write, apart from the exceptions. It requires t.mu.
+func (t *transaction) noteEnclosing(exceptions []*database.Tx) {
+	for _, a := range t.accesses {
+		for _, tx := range a.OpenTxs() {
+			if !tx.IsReadOnly && !slices.Contains(exceptions, tx) {
+				t.enclosing = append(t.enclosing, tx)
 			}
 		}
-	})
-	if err != nil {
-		return nil, err
 	}
-	if access != nil {
-		err = t.leave(r.name, nil, noUpdate)
-		return access, err
-	}
-
-	// Get a branch, because this is the first use of the resource.
-	if share {
-		access, err = t.enlistShared(ctx, r)
-	} else {
-		id := wire.NewBranchID(t.xid, wire.BranchName(t.path, r.name))
-		b := &branch{BranchID: id, resource: r}
-		err = t.adopt(ctx, b, b.begin(ctx, t.deadline))
-		access = b.access
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	// Watch only a direct connection, because behind a pooler the process ID does not identify the session.
-	if state := access.Conn.State; t.initiator == nil && r.db.Dialect == dialect.Postgres && state.Direct {
-		go t.watchForSelfDeadlock(access, state.PID)
-	}
-	return access, nil
 }
 
-// adopt ends an operation that produced the branch, or failed. If the transaction has ended, it rolls the
-// branch back.
-func (t *transaction) adopt(ctx context.Context, b *branch, err error) error {
-	late := t.leave(b.resource.name, err, func() {
-		t.branches = append(t.branches, b)
-		if b.isActive() {
-			t.accesses = append(t.accesses, b.access)
+// checkEnclosing fails if a saga or a callback may belong to a Tx that has rolled back. Dropping it would be wrong if
+// that Tx is another goroutine's. The work must have stopped.
+func (t *transaction) checkEnclosing() error {
+	for _, tx := range t.enclosing {
+		if tx.IsUndone {
+			return errs.BadOptions.With(
+				"a database session of "+tx.Access.DB.Name+" has rolled back, but was open during StartSaga or AfterCommit",
+				"call them after the session has committed, or return the session's error from the transaction")
 		}
-	})
-	if late != nil && err == nil {
-		// Best effort: if the rollback fails, recovery rolls the branch back.
-		_ = b.finish(context.WithoutCancel(ctx), wire.Rollback, "")
 	}
-	return late
+	return nil
 }

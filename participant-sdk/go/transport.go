@@ -20,6 +20,8 @@ import (
 	"vow.invalid/vow/internal/wire"
 )
 
+const defaultMaxBody = 16 << 20
+
 // The limits for reading the body of an error response.
 const (
 	maxProblemBytes = 64 << 10
@@ -257,6 +259,21 @@ func (t *Transport) send(txn *transaction, base http.RoundTripper, request *http
 		txn.noteWritten(host)
 	}
 	return response, branches, nil
+}
+
+// preventReplay keeps net/http from sending the request again when a reused connection closes without a response.
+// It does that to a request that looks idempotent, unless it cannot rewind the body.
+func preventReplay(request *http.Request) {
+	_, hasKey := request.Header["Idempotency-Key"]
+	_, hasExtensionKey := request.Header["X-Idempotency-Key"]
+	if isUnsafe(request.Method) && !hasKey && !hasExtensionKey {
+		return
+	}
+
+	request.GetBody = nil
+	if request.Body == nil || request.Body == http.NoBody {
+		request.Body = io.NopCloser(strings.NewReader("")) // a GET is still sent without a body
+	}
 }
 
 // isUnsafe reports whether an HTTP method is expected to write.

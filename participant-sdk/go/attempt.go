@@ -1,0 +1,113 @@
+package vow
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"vow.invalid/vow/internal/errs"
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
+)
+
+// run calls fn, prepares the branches, and calls decide. Even after a panic, it rolls back or releases every
+// branch.
+func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn, decide func(context.Context) error,
+) (err error) {
+	ctx, span := t.process.startSpan(ctx, spanName, traceparent)
+	work, cancel := context.WithDeadline(withScope(ctx, t), t.deadline)
+	t.work = work
+
+	// Release the branches on every return. If fn panics, err keeps this initial value, so they roll back.
+	err = errPanicked
+	defer func() {
+		t.stopWork(cancel)
+		t.releaseBranches(ctx, err)
+		err = t.explain(err)
+		if err != nil && t.registered {
+			err = t.abort(ctx, err)
+		}
+		err = errs.WithXID(err, t.xid)
+
+		success := Committed
+		if t.initiator == nil {
+			success = "prepared"
+		}
+		span.set("vow.name", t.name).end(t.xid, err, success, errs.OutcomeOf(err))
+	}()
+
+	failure := t.classify(work, callInside(ctx, work, fn))
+	t.stopWork(cancel)
+	if failure != nil {
+		return t.revealEscape(failure)
+	}
+
+	// An operation that failed prevents the commit even if fn has ignored its error.
+	if t.failure != nil {
+		return t.blameTransient(ctx, t.failure)
+	}
+	if err := t.checkEnclosing(); err != nil {
+		return t.blameTransient(ctx, err)
+	}
+
+	// Prepare nothing without a session, because its locks would stay for the whole outage.
+	if err := t.checkReachable(ctx); err != nil {
+		return err
+	}
+	if err := t.prepare(ctx); err != nil {
+		return t.blameTransient(ctx, err)
+	}
+
+	// Check for a cancellation or an outage one last time. No vote has been sent yet, so the branches can still
+	// roll back.
+	if err := t.checkReachable(ctx); err != nil {
+		return err
+	}
+	return decide(ctx)
+}
+
+// checkReachable returns an Error if ctx has ended, or if the transaction has a vote or a commit request to send,
+// and gets no session for it. The work must have stopped.
+func (t *transaction) checkReachable(ctx context.Context) error {
+	var err error
+	if t.needsCoordinator() {
+		// Allow some time even after the deadline, so that a late transaction is not mistaken for an outage.
+		_, err = t.process.awaitSession(ctx, t.name, max(time.Until(t.deadline), session.CallTimeout))
+	}
+	return cmp.Or(t.checkCancelled(ctx), err)
+}
+
+// releaseBranches ends the use of all branches. After a failure before the vote, it rolls them back first.
+func (t *transaction) releaseBranches(ctx context.Context, failure error) {
+	if !t.state.mayHaveVoted() && failure != nil {
+		t.rollBack(context.WithoutCancel(ctx), failure)
+	}
+	for _, b := range t.branches {
+		b.release(unfinished)
+	}
+}
+
+// commit ends the initiator's transaction, whose branches are prepared.
+func (t *transaction) commit(ctx context.Context) error {
+	if t.registered {
+		return t.commitRegistered(ctx)
+	}
+	if !t.needsCoordinator() {
+		return nil
+	}
+
+	body := wire.Object{"preparations": t.preparations()}
+	body.Set(t.sagas != nil, "sagas", t.sagas)
+	return t.requestCommit(ctx, body)
+}
+
+// join runs a nested function or handler. Its failure prevents the commit, even if the outer code hides it.
+func (t *transaction) join(ctx context.Context, name string, fn func(context.Context) error) (err error) {
+	if err := t.enter(name, noUpdate); err != nil {
+		return err
+	}
+
+	err = errPanicked
+	defer func() { err = t.leave(name, t.classify(ctx, err), noUpdate) }()
+	return fn(ctx)
+}
