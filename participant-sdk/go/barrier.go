@@ -48,8 +48,8 @@ func (l *local) finishTry(ctx context.Context, confirm bool) error {
 	}
 
 	// Return unless this branch has an open row. A row with another nonce belongs to another preparation, and
-	// counts as missing. After a finished row, transact commits even if this function fails (proof by
-	// update).
+	// counts as missing. A finished row may exist only on the primary, so Find has updated it, and transact commits
+	// even if this function fails. That commit waits for the standbys, before the result is reported.
 	switch {
 	case row.Nonce != id.Nonce && confirm:
 		return errs.CannotCommit.With(id, "it has no row in vow_branch")

@@ -1,5 +1,16 @@
 package vow
 
+// This file ends a transaction: it prepares the branches, requests the coordinator's decision, and applies it.
+//
+// A prepared branch can still commit or roll back, and its vote reports that to the coordinator. The initiator's
+// commit request carries its own votes, and lists the branches of the services that it has called. Suppose that the
+// coordinator commits, but its response is lost. If the initiator took the timeout for a failure and rolled back its
+// branch, the other databases would commit without it. If the application then retried, they would do the work twice.
+//
+// The rule is that a process rolls back by itself only until a vote may have been sent. From then on it acts only on
+// the coordinator's verdict, and repeats the request to get one. Without a verdict, the branches stay prepared for the
+// leader's commands or for recovery, and the application gets ErrOutcomeUnknown, which is never retried.
+
 import (
 	"cmp"
 	"context"
@@ -123,7 +134,8 @@ func (t *transaction) preparations() []wire.Preparation {
 func (t *transaction) requestCommit(ctx context.Context, body wire.Object) error {
 	body = t.describe(ctx, body)
 
-	// Usually this saves the second request. With a branch of its own, the initiator would wait for itself.
+	// Let the leader hold its response until the other services have committed, which usually saves the request in
+	// awaitConfirmation. An own branch commits only after that response, so with one the wait could not succeed.
 	var wait time.Duration
 	if len(t.branches) == 0 && len(t.remote) > 0 && !t.registered {
 		wait = firstConfirmTimeout

@@ -1,5 +1,17 @@
 package vow
 
+// This file lets several calls of one transaction continue the same database transaction in a service.
+//
+// Usually a call prepares its branch before it responds, so the next call cannot see its writes, and waits for its
+// locks. A shared branch instead stays open between the calls, until the coordinator's command prepares it. But an
+// open transaction exists only on one connection of one process. Suppose that the first call writes, the process
+// restarts, and the second call begins a new branch of the same name. Its vote would commit half of the work.
+//
+// The rule is that a branch announces a random number, its enlistment, to the leader before it begins. A successor has
+// another number, upon which the leader rolls the transaction back. Each call also enlists a receipt, which is a branch
+// without work that the commit request must list. If the response to a call is lost, its writes are in the shared
+// branch although the initiator does not know of them, and the missing receipt prevents the commit.
+
 import (
 	"context"
 	"errors"

@@ -1,5 +1,18 @@
 package vow
 
+// This file runs the steps of sagas, so that the database work of a step and of its compensation each take effect at
+// most once.
+//
+// The coordinator repeats a command until a process reports its result, and an attempt can be delayed for any time.
+// If a process commits a charge and crashes before its report, the next attempt would charge again. If the saga gives
+// up and compensates while a slow attempt is still on its way, the refund would return money that was never taken,
+// and the charge would follow it.
+//
+// The rule is that each step has one row in vow_branch, which changes in the same local transaction as the callback's
+// work. An execution inserts the row first. If it exists, the callback does not run, and the row supplies the earlier
+// output or refusal. A compensation runs its callback only if the row says that the step has committed, and leaves
+// it cancelled in any case, which refuses a late execution. A plain step has no database, and gets none of this.
+
 import (
 	"cmp"
 	"context"
@@ -154,7 +167,8 @@ func (h stepHandler) run(cmd *wire.Command) {
 	span.set("vow.saga", cmd.Step.Saga).set("vow.name", cmd.Step.Name).set("vow.resource", cmd.Resource)
 	span.end(cmd.XID, err, outcome, failure)
 
-	// A duplicate leaves the report to the attempt that holds the row.
+	// Another attempt has locked the row, and will report its result. A failure from this one would count as an
+	// attempt of the step, although nothing has gone wrong.
 	if outcome != "duplicate" {
 		p.cluster.Report(result, session.NoDelay)
 	}
@@ -219,7 +233,10 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *wire.Command) (outpu
 }
 
 // claimStep adds the row of a step. If there is one, it yields the result of that earlier attempt instead: it
-// sets output, or returns the refusal. transact commits in both cases (proof by update).
+// sets output, or returns the refusal.
+//
+// The primary can show a row that its standbys lack, and a failover would then lose a result that this attempt has
+// reported. So Find updates the row, and transact commits in both cases, which waits for the standbys.
 func (l *local) claimStep(ctx context.Context, row database.Barrier, output *[]byte) (added bool, err error) {
 	added, err = l.Add(ctx, row, database.NoDeadline)
 	if dialect.IsLockTimeout(err) {
@@ -265,7 +282,8 @@ func (h stepHandler) runCompensation(ctx context.Context, cmd *wire.Command) err
 			return err
 		}
 
-		// Change the row before the callback runs, for the same reason as in finishTry.
+		// Change the row before the callback runs. A callback that wrongly commits the local transaction then
+		// commits the row with its work. Otherwise each retry would compensate again.
 		if err := l.Set(ctx, "cancelled", nil); err != nil {
 			return err
 		}
@@ -277,7 +295,10 @@ func (h stepHandler) runCompensation(ctx context.Context, cmd *wire.Command) err
 // the step's row if there is none.
 func (l *local) findEffect(ctx context.Context, cmd *wire.Command) (output []byte, tookEffect bool, err error) {
 	task := cmd.Step
-	row := stepRow(cmd, "cancelled", nil) // blocks a late step
+
+	// Without a row, the step has not run, and a cancelled one keeps it from running later. But if an operator has
+	// completed the step manually, it has an effect although no execution has added its row.
+	row := stepRow(cmd, "cancelled", nil)
 	if task.Manual {
 		row = stepRow(cmd, "committed", task.Output)
 	}

@@ -1,5 +1,18 @@
 package database
 
+// This file runs the application's own transactions, each a Tx, inside a transaction of Vow.
+//
+// All of them share the connection of the branch, where a real COMMIT would make the work permanent before the other
+// databases have voted. So a Tx sets a savepoint before its first statement, and its rollback returns there.
+//
+// That return reverts everything that the connection has done since, whichever Tx did it. Suppose that A writes, B
+// writes and commits, and then A rolls back. B's row is gone, and Vow would commit the rest without an error.
+//
+// The rule is that the savepoint has one holder, which is the only Tx that may return to it. While the holder has only
+// read, another Tx moves the savepoint to the current position, and takes it over. Once the holder has written, locked
+// rows or failed, it is the owner, and the savepoint stays. Any other write then waits until the owner has ended, and
+// fails after the lock timeout. Reads still run, and see the owner's writes.
+
 import (
 	"cmp"
 	"context"
@@ -11,8 +24,8 @@ import (
 
 // Tx is a transaction that the application has begun through its driver.
 //
-// Inside a distributed transaction or a step, a Tx has no connection of its own. Its commit and rollback are
-// operations on one savepoint, as docs/internals/participant-sql.md specifies under "The application's connection".
+// Inside a distributed transaction or a step, it follows "The application's connection" in
+// docs/internals/participant-sql.md.
 type Tx struct {
 	Ctx        context.Context // of its begin
 	Access     *Access         // nil outside a distributed transaction

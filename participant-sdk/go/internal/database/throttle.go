@@ -94,8 +94,9 @@ func (t *throttle) leave(err error) {
 	}
 }
 
-// recordRequest keeps the failures current. Work that waits for the locks of a hanging commit never attempts
-// its own.
+// recordRequest notes that the application still uses the database, because writeError stops reporting failures
+// after maxIdleTime without any use. New failures alone would not show that: work that waits for the locks of a
+// hanging commit never attempts its own.
 func (t *throttle) recordRequest() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
