@@ -25,11 +25,11 @@ var (
 func ExampleRegisterStep() {
 	err := vow.RegisterStep(ctx, orders, "create", vow.Step[order, int]{
 		Execute: func(ctx context.Context, o order) (id int, err error) {
-			err = orders.QueryRow(ctx, "INSERT INTO purchase (item) VALUES ($1) RETURNING id", o.Item).Scan(&id)
+			err = orders.QueryRowContext(ctx, "INSERT INTO purchase (item) VALUES ($1) RETURNING id", o.Item).Scan(&id)
 			return id, err
 		},
 		Compensate: func(ctx context.Context, _ order, id int) error {
-			_, err := orders.Exec(ctx, "DELETE FROM purchase WHERE id = $1", id)
+			_, err := orders.ExecContext(ctx, "DELETE FROM purchase WHERE id = $1", id)
 			return err
 		},
 	})
@@ -38,14 +38,15 @@ func ExampleRegisterStep() {
 
 func ExampleStepWithoutOutput() {
 	reserve := func(ctx context.Context, o order) error {
-		tag, err := stock.Exec(ctx, "UPDATE item SET quantity = quantity - 1 WHERE name = $1 AND quantity > 0", o.Item)
-		if err == nil && tag.RowsAffected() == 0 {
+		result, err := stock.ExecContext(ctx,
+			"UPDATE item SET quantity = quantity - 1 WHERE name = $1 AND quantity > 0", o.Item)
+		if err == nil && vow.Must(result.RowsAffected()) == 0 {
 			return vow.Refuse("sold out")
 		}
 		return err
 	}
 	release := func(ctx context.Context, o order) error {
-		_, err := stock.Exec(ctx, "UPDATE item SET quantity = quantity + 1 WHERE name = $1", o.Item)
+		_, err := stock.ExecContext(ctx, "UPDATE item SET quantity = quantity + 1 WHERE name = $1", o.Item)
 		return err
 	}
 	fmt.Println(vow.RegisterStep(ctx, stock, "reserve", vow.StepWithoutOutput(reserve, release)))

@@ -56,8 +56,9 @@ func ExampleTrustHeader() {
 
 func ExampleWriteError() {
 	http.HandleFunc("POST /reservations", func(w http.ResponseWriter, r *http.Request) {
-		tag, err := stock.Exec(r.Context(), "UPDATE item SET quantity = quantity - 1 WHERE name = 'lamp' AND quantity > 0")
-		if err == nil && tag.RowsAffected() == 0 {
+		result, err := stock.ExecContext(r.Context(),
+			"UPDATE item SET quantity = quantity - 1 WHERE name = 'lamp' AND quantity > 0")
+		if err == nil && vow.Must(result.RowsAffected()) == 0 {
 			err = &vow.Problem{Status: http.StatusConflict, Detail: "sold out"}
 		}
 		if err != nil {

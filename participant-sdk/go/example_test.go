@@ -4,24 +4,31 @@ package vow_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"log"
 	"time"
 
 	"vow.invalid/vow"
-	"vow.invalid/vow/vowpgx"
 )
+
+// database combines the results of sql.OpenDB and vowsql.Connector. The examples import no adapter, because its driver
+// would appear in the go.sum of every module that uses this package.
+type database struct {
+	*sql.DB
+	*vow.Resource
+}
 
 // The parts of an application that the examples use.
 var (
 	ctx           context.Context
 	client        *vow.Client
-	orders, stock *vowpgx.Pool
+	orders, stock database
 )
 
 func placeOrder(ctx context.Context) error {
-	_, err := orders.Exec(ctx, "INSERT INTO purchase (item) VALUES ('lamp')")
+	_, err := orders.ExecContext(ctx, "INSERT INTO purchase (item) VALUES ('lamp')")
 	return err
 }
 
@@ -46,10 +53,10 @@ func ExampleResource_Ready() {
 
 func ExampleClient_Run() {
 	err := client.Run(ctx, "place-order", func(ctx context.Context) error {
-		if _, err := orders.Exec(ctx, "INSERT INTO purchase (item) VALUES ('lamp')"); err != nil {
+		if _, err := orders.ExecContext(ctx, "INSERT INTO purchase (item) VALUES ('lamp')"); err != nil {
 			return err
 		}
-		_, err := stock.Exec(ctx, "UPDATE item SET quantity = quantity - 1 WHERE name = 'lamp'")
+		_, err := stock.ExecContext(ctx, "UPDATE item SET quantity = quantity - 1 WHERE name = 'lamp'")
 		return err
 	})
 	fmt.Println(err)
@@ -81,7 +88,7 @@ func ExampleXID() {
 func ExampleWithoutTransaction() {
 	err := client.Run(ctx, "place-order", func(ctx context.Context) error {
 		// This row stays after a rollback.
-		_, err := orders.Exec(vow.WithoutTransaction(ctx), "INSERT INTO attempt (action) VALUES ('place-order')")
+		_, err := orders.ExecContext(vow.WithoutTransaction(ctx), "INSERT INTO attempt (action) VALUES ('place-order')")
 		if err != nil {
 			return err
 		}
@@ -105,8 +112,8 @@ func ExampleAfterCommit() {
 
 func ExampleRegisterTCC() {
 	change := func(ctx context.Context, item string, available, reserved int) error {
-		_, err := stock.Exec(ctx, "UPDATE item SET quantity = quantity + $2, reserved = reserved + $3 WHERE name = $1",
-			item, available, reserved)
+		_, err := stock.ExecContext(ctx,
+			"UPDATE item SET quantity = quantity + $2, reserved = reserved + $3 WHERE name = $1", item, available, reserved)
 		return err
 	}
 	reserve := vow.Must(vow.RegisterTCC(ctx, stock, "reserve", vow.TCC[string]{
@@ -127,7 +134,7 @@ func ExampleRegisterTCC() {
 
 func ExampleResource_Publish() {
 	err := client.Run(ctx, "ship-order", func(ctx context.Context) error {
-		if _, err := orders.Exec(ctx, "UPDATE purchase SET state = 'shipped' WHERE id = 4711"); err != nil {
+		if _, err := orders.ExecContext(ctx, "UPDATE purchase SET state = 'shipped' WHERE id = 4711"); err != nil {
 			return err
 		}
 		_, err := orders.Publish(ctx, "order-shipped", "4711", []byte(`{"id": 4711}`), nil)
@@ -164,7 +171,7 @@ func ExampleResource_Once() {
 		if !first || err != nil {
 			return err
 		}
-		_, err = stock.Exec(ctx, "UPDATE item SET quantity = quantity + 10 WHERE name = 'lamp'")
+		_, err = stock.ExecContext(ctx, "UPDATE item SET quantity = quantity + 10 WHERE name = 'lamp'")
 		return err
 	})
 	fmt.Println(err) // acknowledge the message only if this is nil
@@ -193,7 +200,7 @@ func ExampleResource_Fence() {
 		if err := stock.Fence(ctx, lock); err != nil {
 			return err
 		}
-		_, err := stock.Exec(ctx, "UPDATE item SET price_cents = price_cents + 10")
+		_, err := stock.ExecContext(ctx, "UPDATE item SET price_cents = price_cents + 10")
 		return err
 	})
 	fmt.Println(err)
@@ -206,7 +213,7 @@ func ExampleResource_FenceToken() {
 		if err := stock.FenceToken(ctx, "prices", token); err != nil {
 			return err
 		}
-		_, err := stock.Exec(ctx, "UPDATE item SET price_cents = price_cents + 10")
+		_, err := stock.ExecContext(ctx, "UPDATE item SET price_cents = price_cents + 10")
 		return err
 	})
 	fmt.Println(errors.Is(err, vow.ErrLockLost))
@@ -215,10 +222,10 @@ func ExampleResource_FenceToken() {
 func ExampleClient_Snapshot() {
 	var sold, left int
 	err := client.Snapshot(ctx, []vow.Database{orders, stock}, func(ctx context.Context) error {
-		if err := orders.QueryRow(ctx, "SELECT count(*) FROM purchase").Scan(&sold); err != nil {
+		if err := orders.QueryRowContext(ctx, "SELECT count(*) FROM purchase").Scan(&sold); err != nil {
 			return err
 		}
-		return stock.QueryRow(ctx, "SELECT sum(quantity) FROM item").Scan(&left)
+		return stock.QueryRowContext(ctx, "SELECT sum(quantity) FROM item").Scan(&left)
 	})
 	if err == nil {
 		fmt.Println(sold + left)
@@ -230,7 +237,7 @@ func ExampleClient_SnapshotWith() {
 
 	var sold int
 	err := client.SnapshotWith(ctx, []vow.Database{orders, stock}, options, func(ctx context.Context) error {
-		return orders.QueryRow(ctx, "SELECT count(*) FROM purchase").Scan(&sold)
+		return orders.QueryRowContext(ctx, "SELECT count(*) FROM purchase").Scan(&sold)
 	})
 	if err == nil {
 		fmt.Println(sold)
