@@ -110,6 +110,7 @@
       <modules>
         <module>conformance</module>
         <module>tests</module>
+        <module>stacks</module>
         <module>../../bench/java</module>
       </modules>
     </profile>

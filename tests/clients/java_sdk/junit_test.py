@@ -19,7 +19,7 @@ class JavaSdk(unittest.TestCase):
         if result.returncode != 0:
             self.fail(f"mvn {' '.join(arguments)} failed:\n{result.stdout[-20_000:]}")
 
-    def run_tests(self, server_type, *arguments):
+    def run_tests(self, server_type, *arguments, module="tests"):
         sandbox = self.enterContext(Sandbox(self._testMethodName))
         server, environment = server_type(sandbox, durable=True), {}
         for database in ("orders", "stock"):
@@ -28,7 +28,7 @@ class JavaSdk(unittest.TestCase):
             environment[f"{database.upper()}_DATABASE"] = server.url(database, SERVICE)
 
         # The phase `test` leaves the archives alone, which the conformance program may be reading.
-        self.maven("-P", "development", "--projects", "tests", "--also-make", *arguments, "test", environment=environment)
+        self.maven("-P", "development", "--projects", module, "--also-make", *arguments, "test", environment=environment)
 
     def test_spring_boot_3_on_postgres(self):
         self.run_tests(Postgres, *([] if QUICK else ["-Dtransactions=10000"]))
@@ -43,6 +43,14 @@ class JavaSdk(unittest.TestCase):
 
     def test_spring_boot_4_on_mysql(self):
         self.run_tests(Mysql, "-P", "spring-boot-4")
+
+    @nightly
+    def test_stacks_with_spring_boot_3_on_postgres(self):
+        self.run_tests(Postgres, module="stacks")
+
+    @nightly
+    def test_stacks_with_spring_boot_4_on_mysql(self):
+        self.run_tests(Mysql, "-P", "spring-boot-4", module="stacks")
 
     @nightly
     def test_javadoc(self):

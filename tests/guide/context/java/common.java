@@ -10,13 +10,16 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.SpringBootTest;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Primary;
 import org.springframework.data.repository.CrudRepository;
 import org.springframework.http.ResponseEntity;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.web.bind.annotation.*;
 import org.springframework.web.client.*;
 import vow.*;
 import vow.junit.VowCluster;
+import vow.spring.VowTransactionManager;
 import vow.spring.VowTransactional;
 import vow.spring.web.TrustedCallers;
 

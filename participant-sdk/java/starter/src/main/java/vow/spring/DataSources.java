@@ -4,6 +4,7 @@ import java.lang.reflect.Modifier;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
@@ -37,6 +38,8 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
   private final VowProperties properties;
   private final EscapeGuard guard;
   private final Set<Object> managed = Collections.synchronizedSet(Collections.newSetFromMap(new IdentityHashMap<>()));
+  /** A later post-processor, such as one that logs statements, may wrap these beans again. */
+  private final Set<String> managedNames = ConcurrentHashMap.newKeySet();
 
   DataSources(ConfigurableListableBeanFactory beans, Supplier<Vow> vow, VowProperties properties, EscapeGuard guard) {
     this.beans = beans;
@@ -48,6 +51,7 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
   /** {@return whether the connections of the data source belong to the thread's transaction} */
   public boolean isManaged(DataSource source) {
     return managed.contains(source)
+        || source != null && managedNames.stream().anyMatch(name -> beans.getSingleton(name) == source)
         || source instanceof DelegatingDataSource outer && isManaged(outer.getTargetDataSource());
   }
 
@@ -71,6 +75,7 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
         isManaged(pool) || Stream.of(beans.getDependenciesForBean(name)).anyMatch(this::isManagedBean);
     if (resource == null && isBuiltOnOthers) {
       managed.add(bean);
+      managedNames.add(name);
       return bean;
     }
     if (resource == null) {
@@ -105,7 +110,7 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
   }
 
   private boolean isManagedBean(String name) {
-    return managed.contains(beans.getSingleton(name));
+    return managedNames.contains(name) && beans.getSingleton(name) instanceof DataSource;
   }
 
   /** Returns a proxy with the type of the pool, which the application and Spring Boot may depend on. */
@@ -128,6 +133,7 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
 
     Object proxy = factory.getProxy(beans.getBeanClassLoader());
     managed.add(proxy);
+    managedNames.add(name);
     return proxy;
   }
 }

@@ -1,7 +1,7 @@
 package vow.spring;
 
+import java.lang.reflect.Method;
 import java.nio.file.Path;
-import java.time.temporal.ChronoUnit;
 import java.util.Optional;
 import java.util.function.Supplier;
 import org.springframework.aop.Advisor;
@@ -19,7 +19,6 @@ import org.springframework.boot.context.properties.bind.Bindable;
 import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.bind.handler.NoUnboundElementsBindHandler;
 import org.springframework.boot.context.properties.source.UnboundElementsSourceFilter;
-import org.springframework.boot.convert.DurationStyle;
 import org.springframework.boot.ssl.SslBundles;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
@@ -27,7 +26,10 @@ import org.springframework.context.annotation.Role;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
 import org.springframework.dao.support.PersistenceExceptionTranslator;
+import org.springframework.transaction.TransactionManager;
 import org.springframework.transaction.interceptor.BeanFactoryTransactionAttributeSourceAdvisor;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
 import org.springframework.util.function.SingletonSupplier;
 import vow.Vow;
 import vow.VowBuilder;
@@ -49,8 +51,8 @@ import vow.internal.Errors;
   "org.springframework.boot.jooq.autoconfigure.JooqAutoConfiguration"})
 @ConditionalOnProperty(name = "vow.enabled", matchIfMissing = true)
 public class VowAutoConfiguration {
-  /** Spring Data and other libraries look the manager up by this name. */
-  private static final String MANAGER = "transactionManager";
+  /** Applies spring.transaction.*, and the beans that customize or listen. Its package depends on the release. */
+  private static final String CUSTOMIZERS = "platformTransactionManagerCustomizers";
 
   private VowTransactionManager manager;
 
@@ -86,11 +88,18 @@ public class VowAutoConfiguration {
 
   @Bean
   @Primary
-  VowTransactionManager vowTransactionManager(Vow vow, Environment environment) {
-    Optional.ofNullable(environment.getProperty("spring.transaction.default-timeout"))
-        .map(text -> DurationStyle.detectAndParse(text, ChronoUnit.SECONDS))
-        .ifPresent(timeout -> manager.setDefaultTimeout((int) timeout.toSeconds()));
+  VowTransactionManager vowTransactionManager(Vow vow, BeanFactory beans) {
+    if (beans.containsBean(CUSTOMIZERS)) {
+      Object customizers = beans.getBean(CUSTOMIZERS);
+      Method customize = ClassUtils.getMethod(customizers.getClass(), "customize", TransactionManager.class);
+      ReflectionUtils.invokeMethod(customize, customizers, manager);
+    }
     return manager;
+  }
+
+  @Bean
+  static DefaultManager vowDefaultManager(Environment environment) {
+    return new DefaultManager(vowProperties(environment));
   }
 
   @Bean
@@ -103,11 +112,6 @@ public class VowAutoConfiguration {
         throw Errors.BAD_OPTIONS.with(
             "Seata's starter and Vow's would both wrap the data sources", "remove one of them from this service");
       }
-      if (beans.containsBean(MANAGER)) {
-        throw Errors.BAD_OPTIONS.with("the bean '" + MANAGER + "' competes with Vow's transaction manager",
-            "remove it; if it manages an exempt data source, rename it, and name it in @Transactional");
-      }
-      beans.registerAlias("vowTransactionManager", MANAGER);
     };
   }
 

@@ -1,9 +1,9 @@
 package vow.spring;
 
+import jakarta.transaction.InvalidTransactionException;
 import jakarta.transaction.NotSupportedException;
 import jakarta.transaction.RollbackException;
 import jakarta.transaction.SystemException;
-import jakarta.transaction.UserTransaction;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
@@ -16,12 +16,17 @@ import java.util.function.Consumer;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.dao.support.PersistenceExceptionTranslator;
 import org.springframework.jdbc.support.SQLExceptionSubclassTranslator;
+import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.SavepointManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionStatus;
-import org.springframework.transaction.jta.JtaTransactionManager;
+import org.springframework.transaction.TransactionSystemException;
+import org.springframework.transaction.jta.JtaAfterCompletionSynchronization;
 import org.springframework.transaction.jta.JtaTransactionObject;
+import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 import org.springframework.transaction.support.DefaultTransactionStatus;
+import org.springframework.transaction.support.ResourceTransactionManager;
+import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionSynchronizationUtils;
 import vow.Framework;
@@ -36,8 +41,14 @@ import vow.internal.Errors;
 /**
  * The application's transaction manager. {@code @Transactional} begins a local transaction, or joins the thread's one.
  * Every transaction of the client passes through here, so that Spring's synchronizations span all of it.
+ *
+ * <p>It is deliberately not a {@code JtaTransactionManager}. Spring takes that type as a promise that message brokers
+ * join the transaction through XA, and stops using their own transactions. A JMS listener would then acknowledge its
+ * message before it has processed it. As a {@link ResourceTransactionManager}, it is treated like the manager for JDBC
+ * that it replaces.
  */
-public final class VowTransactionManager extends JtaTransactionManager implements Framework {
+public final class VowTransactionManager extends AbstractPlatformTransactionManager
+    implements ResourceTransactionManager, Framework {
   private final transient Vow vow;
   private final transient EscapeGuard guard;
   private final transient ObjectProvider<PersistenceExceptionTranslator> translators;
@@ -60,11 +71,10 @@ public final class VowTransactionManager extends JtaTransactionManager implement
   }
 
   VowTransactionManager(Vow vow, EscapeGuard guard, ObjectProvider<PersistenceExceptionTranslator> translators) {
-    super(vow.jta(), vow.jta());
     this.vow = vow;
     this.guard = guard;
     this.translators = translators;
-    setAutodetectTransactionSynchronizationRegistry(false);
+    setNestedTransactionAllowed(true);
   }
 
   /** Runs the listener at the start of each transaction, once it can register synchronizations. */
@@ -98,30 +108,50 @@ public final class VowTransactionManager extends JtaTransactionManager implement
     }
   }
 
+  @Override
+  public Object getResourceFactory() {
+    return vow;
+  }
+
   static int jdbcIsolation(int level) {
     return level == TransactionDefinition.ISOLATION_DEFAULT ? Connection.TRANSACTION_NONE : level;
   }
 
   @Override
-  protected void doJtaBegin(JtaTransactionObject object, TransactionDefinition definition)
-      throws NotSupportedException {
-    if (definition instanceof Scope scope) {
-      vow.jta().begin(scope.transaction());
-      return;
-    }
+  protected Object doGetTransaction() {
+    return new TransactionWithSavepoints();
+  }
 
-    boolean isIndependent = definition.getPropagationBehavior() == TransactionDefinition.PROPAGATION_REQUIRES_NEW;
-    if (!definition.isReadOnly() && !isIndependent) {
-      guard.check("a transaction");
-    }
+  @Override
+  protected boolean isExistingTransaction(Object object) {
+    return vow.current().isPresent();
+  }
 
-    // Spring's name has the package of the class.
-    String name = definition.getName() == null ? "transaction" : definition.getName();
-    int timeout = determineTimeout(definition);
-    vow.jta().begin(TransactionOptions.named(name.substring(name.lastIndexOf('.', name.lastIndexOf('.') - 1) + 1))
-        .withTimeout(timeout > 0 ? Duration.ofSeconds(timeout) : null)
-        .withIsolation(jdbcIsolation(definition.getIsolationLevel()))
-        .withReadOnly(definition.isReadOnly()));
+  @Override
+  protected void doBegin(Object object, TransactionDefinition definition) {
+    try {
+      if (definition instanceof Scope scope) {
+        vow.jta().begin(scope.transaction());
+      } else {
+        beginLocal(definition);
+      }
+    } catch (NotSupportedException error) {
+      throw new IllegalTransactionStateException(error.getMessage(), error);
+    }
+  }
+
+  @Override
+  protected Object doSuspend(Object object) {
+    return vow.jta().suspend();
+  }
+
+  @Override
+  protected void doResume(Object object, Object suspended) {
+    try {
+      vow.jta().resume((jakarta.transaction.Transaction) suspended);
+    } catch (InvalidTransactionException | IllegalStateException error) {
+      throw new IllegalTransactionStateException(error.getMessage(), error);
+    }
   }
 
   @Override
@@ -151,7 +181,7 @@ public final class VowTransactionManager extends JtaTransactionManager implement
   @Override
   protected void doSetRollbackOnly(DefaultTransactionStatus status) {
     endOutermostMethod(status);
-    super.doSetRollbackOnly(status);
+    vow.current().ifPresent(Transaction::setRollbackOnly);
   }
 
   @Override
@@ -170,8 +200,27 @@ public final class VowTransactionManager extends JtaTransactionManager implement
 
   @Override
   protected void doRollback(DefaultTransactionStatus status) {
-    vow.current().ifPresent(outermostMethods::remove);
-    super.doRollback(status);
+    // Spring also calls this after a failed commit, which has already ended the transaction.
+    vow.current().ifPresent(transaction -> {
+      outermostMethods.remove(transaction);
+      vow.jta().rollback();
+    });
+  }
+
+  /** Lets the synchronizations wait for a transaction that the application has begun with {@link Vow#jta}. */
+  @Override
+  protected void registerAfterCompletionWithExistingTransaction(
+      Object object, List<TransactionSynchronization> synchronizations) {
+    if (vow.current().isEmpty()) {
+      invokeAfterCompletion(synchronizations, TransactionSynchronization.STATUS_UNKNOWN);
+      return;
+    }
+
+    try {
+      vow.jta().getTransaction().registerSynchronization(new JtaAfterCompletionSynchronization(synchronizations));
+    } catch (RollbackException | SystemException error) {
+      throw new TransactionSystemException("cannot register the synchronizations", error);
+    }
   }
 
   /** A local transaction fails as with Spring's own managers. For any other, the client reports the cause. */
@@ -180,14 +229,19 @@ public final class VowTransactionManager extends JtaTransactionManager implement
     return vow.current().filter(transaction -> !transaction.isLocal()).isPresent();
   }
 
-  @Override
-  protected boolean useSavepointForNestedTransaction() {
-    return true;
-  }
+  private void beginLocal(TransactionDefinition definition) throws NotSupportedException {
+    boolean isIndependent = definition.getPropagationBehavior() == TransactionDefinition.PROPAGATION_REQUIRES_NEW;
+    if (!definition.isReadOnly() && !isIndependent) {
+      guard.check("a transaction");
+    }
 
-  @Override
-  protected JtaTransactionObject doGetJtaTransaction(UserTransaction userTransaction) {
-    return new TransactionWithSavepoints(userTransaction);
+    // Spring's name has the package of the class.
+    String name = definition.getName() == null ? "transaction" : definition.getName();
+    int timeout = determineTimeout(definition);
+    vow.jta().begin(TransactionOptions.named(name.substring(name.lastIndexOf('.', name.lastIndexOf('.') - 1) + 1))
+        .withTimeout(timeout > 0 ? Duration.ofSeconds(timeout) : null)
+        .withIsolation(jdbcIsolation(definition.getIsolationLevel()))
+        .withReadOnly(definition.isReadOnly()));
   }
 
   /** The work may have begun a transaction of its own, without ending it. */
@@ -245,8 +299,8 @@ public final class VowTransactionManager extends JtaTransactionManager implement
   }
 
   private final class TransactionWithSavepoints extends JtaTransactionObject implements SavepointManager {
-    TransactionWithSavepoints(UserTransaction userTransaction) {
-      super(userTransaction);
+    TransactionWithSavepoints() {
+      super(vow.jta());
     }
 
     @Override

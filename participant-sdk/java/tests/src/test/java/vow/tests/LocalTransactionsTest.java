@@ -4,7 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.net.URI;
+import java.util.ArrayList;
+import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.dao.DataAccessException;
 import org.springframework.dao.DataIntegrityViolationException;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -88,6 +92,21 @@ class LocalTransactionsTest extends ShopTest {
     });
 
     assertThat(ORDERS.queryForObject("select quantity from item", Integer.class)).isEqualTo(2);
+  }
+
+  @Test
+  void listenerWaitsForATransactionThatJtaHasBegun(@Autowired ApplicationEventPublisher events) throws Exception {
+    List<List<String>> seen = new ArrayList<>();
+    Runnable callback = () -> seen.add(committed());
+
+    vow.jta().begin();
+    methods.plain(() -> {
+      insert("own");
+      events.publishEvent(callback);
+    });
+    vow.jta().commit();
+
+    assertThat(seen).containsExactly(List.of("own"));
   }
 
   @Test

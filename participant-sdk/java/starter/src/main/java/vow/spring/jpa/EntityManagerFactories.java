@@ -5,9 +5,9 @@ import jakarta.transaction.TransactionManager;
 import jakarta.transaction.UserTransaction;
 import org.hibernate.engine.spi.SessionImplementor;
 import org.hibernate.engine.transaction.jta.platform.internal.AbstractJtaPlatform;
-import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.orm.jpa.EntityManagerFactoryUtils;
 import org.springframework.orm.jpa.JpaTransactionManager;
 import org.springframework.orm.jpa.LocalContainerEntityManagerFactoryBean;
@@ -16,14 +16,16 @@ import org.springframework.util.CollectionUtils;
 import vow.JtaManager;
 import vow.Transaction;
 import vow.Vow;
+import vow.internal.Errors;
 import vow.spring.DataSources;
+import vow.spring.DefaultManager;
 import vow.spring.VowTransactionManager;
 
 /**
  * Switches each factory on a wrapped data source to JTA, including those that the application has defined. A
  * resource-local one would never flush, and would lose its changes without an error.
  */
-record EntityManagerFactories(ListableBeanFactory beans, DataSources dataSources)
+record EntityManagerFactories(ConfigurableListableBeanFactory beans, DataSources dataSources)
     implements BeanPostProcessor, SmartInitializingSingleton {
   private static final String PLATFORM = "hibernate.transaction.jta.platform";
 
@@ -37,6 +39,10 @@ record EntityManagerFactories(ListableBeanFactory beans, DataSources dataSources
       factory.setJtaDataSource(factory.getDataSource());
       factory.getJpaPropertyMap().put(PLATFORM, new Platform(beans.getBean(Vow.class).jta()));
       beans.getBean(VowTransactionManager.class).onBegin(transaction -> join(factory.getObject(), transaction));
+    } else if (DefaultManager.isAutoConfigured(beans, name)
+        && beans.isTypeMatch(DefaultManager.NAME, VowTransactionManager.class)) {
+      throw Errors.BAD_OPTIONS.with("Spring Boot's JPA uses an exempt data source, which Vow's manager does not flush",
+          "remove the data source from vow.exempt, or declare its EntityManagerFactory and JpaTransactionManager");
     }
     return bean;
   }

@@ -1,6 +1,6 @@
 package vow.spring.jpa;
 
-import org.springframework.beans.factory.ListableBeanFactory;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
@@ -15,7 +15,8 @@ import vow.spring.VowAutoConfiguration;
 @ConditionalOnClass(name = {"org.hibernate.Session", "org.springframework.orm.jpa.EntityManagerFactoryUtils"})
 public class VowJpaAutoConfiguration {
   @Bean
-  static EntityManagerFactories vowEntityManagerFactories(ListableBeanFactory beans, DataSources dataSources) {
+  static EntityManagerFactories vowEntityManagerFactories(
+      ConfigurableListableBeanFactory beans, DataSources dataSources) {
     return new EntityManagerFactories(beans, dataSources);
   }
 }
