@@ -195,7 +195,7 @@ final class Branches {
 
     try {
       branch.begin();
-    } catch (VowException error) {
+    } catch (RuntimeException error) { // The branch has released its connection.
       list.remove(branch);
       throw error;
     }

@@ -1,11 +1,16 @@
 package vow.database;
 
+import static java.lang.System.Logger.Level.ERROR;
+import static java.util.concurrent.TimeUnit.SECONDS;
+
 import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.SQLFeatureNotSupportedException;
 import java.sql.SQLWarning;
 import java.sql.Statement;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Function;
 import java.util.stream.Stream;
@@ -15,9 +20,16 @@ import vow.internal.Timers;
 /**
  * A transaction's work in one database. It keeps one connection of the pool from its begin until it is prepared,
  * committed or rolled back. Only {@link #cancel} and {@link #abort} may run on another thread.
+ *
+ * <p>A branch changes its session with SQL, so the pool does not know what to reset. Suppose that a statement reaches
+ * the deadline, and its connection returns to the pool with MySQL's {@code autocommit = 0}. The next user's insert
+ * succeeds, but nothing ever commits it. So a connection returns only if it is restored, or known to be closed. After a
+ * failure the branch prefers to close it. Some wrappers cannot close the session beneath them, so the branch checks the
+ * result, restores the session if it is still open, and keeps the connection out of the pool if that fails too.
  */
 public abstract sealed class Branch permits JdbcBranch, XaBranch {
   static final int LOCK_TIMEOUT_SECONDS = 2;
+  private static final int CLEANUP_TIMEOUT_SECONDS = 5;
   private static final Set<Integer> MYSQL_READ_ONLY = Set.of(1290, 1836);
 
   final Database database;
@@ -27,8 +39,9 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   /** Keeps {@link #abort} from closing a connection that has returned to the pool. */
   private final ReentrantLock releaseLock = new ReentrantLock();
   private boolean isReleased;
+  private boolean hasEnded; // The work is prepared, committed or rolled back.
   private volatile Statement running; // the application's
-  private volatile boolean isCancelled;
+  private volatile CompletableFuture<Void> cancellation; // null unless a statement was cancelled
   private boolean mayBeDemoted; // The server has rejected a write.
 
   interface Action {
@@ -64,7 +77,7 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
     try {
       sendRollback();
       release();
-    } catch (SQLException error) {
+    } catch (SQLException | RuntimeException error) {
       discard();
     }
   }
@@ -106,18 +119,27 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
    */
   public final boolean cancel() {
     Statement statement = running;
-    if (statement != null) {
-      isCancelled = true;
-      Timers.newThread("vow-cancel", () -> ignoringErrors(statement::cancel)).start();
+    if (statement == null) {
+      return false;
     }
-    return statement != null;
+
+    var sent = new CompletableFuture<Void>();
+    cancellation = sent;
+    Timers.newThread("vow-cancel", () -> {
+      ignoringErrors(statement::cancel);
+      sent.complete(null);
+    }).start();
+    return true;
   }
 
   public final boolean isCancelled() {
-    return isCancelled;
+    return cancellation != null;
   }
 
-  /** Closes the socket, which rolls back unprepared work, and ends a statement that waits for the server. */
+  /**
+   * Closes the socket, which rolls back unprepared work, and ends a statement that waits for the server. It has no
+   * effect on a connection that does not implement {@link Connection#abort}.
+   */
   public final void abort() {
     releaseLock.lock();
     try {
@@ -131,7 +153,14 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
 
   abstract void sendRollback() throws SQLException;
 
-  /** Restores what {@link #begin} has changed. */
+  /** Leaves the session without a transaction, or throws. Any statement of the branch may have failed before. */
+  void rollBackAfterFailure() throws SQLException {
+    if (!connection.getAutoCommit()) {
+      connection.rollback();
+    }
+  }
+
+  /** Restores what {@link #begin} has changed, even if it has failed halfway. */
   abstract void restoreSettings() throws SQLException;
 
   /** Runs the SDK's statements. After a failure, the state of the session is unknown, so it is closed. */
@@ -149,9 +178,11 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
 
   /** Returns the connection to the pool. */
   final void release() {
+    hasEnded = true;
+
     // A cancellation may still arrive, and would hit the connection's next user. A demoted server still responds, so
     // the pool would never replace its connections.
-    if (isCancelled || mayBeDemoted) {
+    if (isCancelled() || mayBeDemoted) {
       discard();
       return;
     }
@@ -159,7 +190,7 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
     try {
       restoreSettings();
       close();
-    } catch (SQLException error) {
+    } catch (SQLException | RuntimeException error) {
       discard();
     }
   }
@@ -198,7 +229,7 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   static void ignoringErrors(Action action) {
     try {
       action.run();
-    } catch (SQLException ignored) {
+    } catch (SQLException | RuntimeException ignored) {
       // The caller has no use for the result.
     }
   }
@@ -206,14 +237,50 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   private void discard() {
     abort();
     ignoringErrors(() -> execute("select 1")); // A pool evicts a connection only after it has seen an error.
+
+    try {
+      if (!isDisconnected()) {
+        restoreOpenSession();
+      }
+    } catch (SQLException | RuntimeException error) {
+      if (!isDisconnected()) {
+        markReleased();
+        System.getLogger("vow").log(ERROR, "cannot close or restore a connection to " + database.name() + ", so it "
+            + "stays out of its pool and may hold locks; enlist a pool whose connections implement abort()", error);
+        return;
+      }
+    }
     close();
   }
 
+  private void restoreOpenSession() throws SQLException {
+    if (isCancelled()) { // Otherwise the cancellation could hit a later statement.
+      cancellation.orTimeout(CLEANUP_TIMEOUT_SECONDS, SECONDS).join();
+    }
+    if (!hasEnded) { // On MySQL, a rollback would reach the prepared branch, which is about to vote.
+      rollBackAfterFailure();
+    }
+    restoreSettings();
+  }
+
+  private boolean isDisconnected() {
+    try {
+      return connection.isClosed() || !connection.isValid(CLEANUP_TIMEOUT_SECONDS);
+    } catch (SQLFeatureNotSupportedException | RuntimeException unknown) {
+      return false;
+    } catch (SQLException error) {
+      return hasState(error, "08");
+    }
+  }
+
   private void close() {
+    markReleased();
+    ignoringErrors(connection::close);
+  }
+
+  private void markReleased() {
     releaseLock.lock();
     isReleased = true;
     releaseLock.unlock();
-
-    ignoringErrors(connection::close);
   }
 }

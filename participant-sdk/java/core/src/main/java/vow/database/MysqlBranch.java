@@ -16,6 +16,9 @@ final class MysqlBranch extends XaBranch {
       + LOCK_TIMEOUT_SECONDS + ", SESSION lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS + ", @vow_session = 1";
   private static final String RESTORE_SETTINGS = "SET SESSION autocommit = @vow_autocommit, "
       + "innodb_lock_wait_timeout = @vow_row_lock_timeout, lock_wait_timeout = @vow_lock_timeout, @vow_session = NULL";
+  private static final String ROLLBACK = "ROLLBACK AND NO CHAIN NO RELEASE";
+
+  private boolean hasChangedSettings;
 
   MysqlBranch(Database database, Connection connection, Database.Settings settings) {
     super(database, connection, settings);
@@ -63,12 +66,18 @@ final class MysqlBranch extends XaBranch {
   @Override
   void sendRollback() throws SQLException {
     if (xid == null) {
-      execute("ROLLBACK AND NO CHAIN NO RELEASE");
+      execute(ROLLBACK);
       return;
     }
 
     ignoringErrors(() -> execute("XA END " + xaId())); // It fails after a deadlock.
     execute("XA ROLLBACK " + xaId());
+  }
+
+  @Override
+  void rollBackAfterFailure() throws SQLException {
+    ignoringErrors(this::sendRollback); // The branch may not have started, or may have ended.
+    execute(ROLLBACK); // It fails while the session is in any branch.
   }
 
   @Override
@@ -78,7 +87,9 @@ final class MysqlBranch extends XaBranch {
 
   @Override
   void restoreSettings() throws SQLException {
-    execute(RESTORE_SETTINGS);
+    if (hasChangedSettings) {
+      execute(RESTORE_SETTINGS);
+    }
   }
 
   @Override
@@ -114,6 +125,7 @@ final class MysqlBranch extends XaBranch {
     // Without SESSION, the level applies to the next transaction only.
     String level = isolationLevel(settings.isolation()).replace(' ', '-');
     execute("SET " + SAVE_SETTINGS + ", " + CHANGE_SETTINGS + ", @@transaction_isolation = '" + level + "'");
+    hasChangedSettings = true;
     if (xid != null) {
       execute("XA START " + xaId());
     }

@@ -125,10 +125,10 @@ final class PostgresBranch extends XaBranch {
   }
 
   private void sendBegin() throws SQLException {
+    hadAutoCommit = connection.getAutoCommit();
     loadSession();
 
     // With autocommit, the driver would reject large objects and savepoints, and would ignore the fetch size.
-    hadAutoCommit = connection.getAutoCommit();
     connection.setAutoCommit(false);
 
     var sql = new StringBuilder();
