@@ -1,6 +1,7 @@
 package vow.spring;
 
 import java.lang.reflect.Modifier;
+import java.sql.SQLException;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.Set;
@@ -32,6 +33,7 @@ import vow.internal.Errors;
  */
 public final class DataSources implements BeanPostProcessor, SmartInitializingSingleton {
   private static final Logger LOG = LoggerFactory.getLogger(DataSources.class);
+  private static final String BAOMIDOU_ROUTER = "com.baomidou.dynamic.datasource.ds.AbstractRoutingDataSource";
 
   private final ConfigurableListableBeanFactory beans;
   private final Supplier<Vow> vow;
@@ -70,6 +72,13 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
       return bean;
     }
 
+    // A transaction keeps one connection of each wrapped data source, so all its writes would reach the first target.
+    if (isOrWraps(pool, BAOMIDOU_ROUTER)) {
+      throw Errors.BAD_OPTIONS.with("the data source '" + name + "' of dynamic-datasource routes to several databases, "
+          + "and a transaction would ignore @DS", "declare a DataSource bean for each database, and enlist those; or "
+          + "list this one in vow.exempt");
+    }
+
     String resource = properties.resources().get(name);
     boolean isBuiltOnOthers =
         isManaged(pool) || Stream.of(beans.getDependenciesForBean(name)).anyMatch(this::isManagedBean);
@@ -82,7 +91,7 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
       return wrap(pool, name, vow.get().localResource(name, pool));
     }
 
-    if (pool instanceof AbstractRoutingDataSource) {
+    if (isOrWraps(pool, AbstractRoutingDataSource.class.getName())) {
       throw Errors.BAD_OPTIONS.with("cannot enlist the routing data source '" + name + "': a resource is one database",
           "make its targets beans, and enlist those");
     }
@@ -107,6 +116,15 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
         rejectManager(name, jdbc.getDataSource());
       }
     });
+  }
+
+  private boolean isOrWraps(DataSource source, String className) {
+    try {
+      Class<?> type = ClassUtils.forName(className, beans.getBeanClassLoader());
+      return type.isInstance(source) || source.isWrapperFor(type);
+    } catch (ClassNotFoundException | SQLException | RuntimeException unknown) { // A proxy may have no target yet.
+      return false;
+    }
   }
 
   private boolean isManagedBean(String name) {

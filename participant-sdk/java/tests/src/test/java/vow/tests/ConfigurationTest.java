@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.zaxxer.hikari.HikariDataSource;
+import java.net.URI;
+import java.util.Map;
 import javax.sql.DataSource;
 import org.h2.jdbcx.JdbcDataSource;
 import org.junit.jupiter.api.BeforeEach;
@@ -13,6 +15,9 @@ import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.jdbc.datasource.LazyConnectionDataSourceProxy;
+import org.springframework.jdbc.datasource.lookup.AbstractRoutingDataSource;
 import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.annotation.Propagation;
@@ -49,6 +54,20 @@ class ConfigurationTest {
     }
   }
 
+  static class Router extends AbstractRoutingDataSource {
+    static String key = "orders";
+
+    Router() {
+      setTargetDataSources(Map.of("orders", unpooled(Servers.ORDERS, ""), "stock", unpooled(Servers.STOCK, "")));
+      afterPropertiesSet();
+    }
+
+    @Override
+    protected Object determineCurrentLookupKey() {
+      return key;
+    }
+  }
+
   @BeforeEach
   void emptyTables() {
     ShopTest.ORDERS.update("delete from item");
@@ -65,6 +84,15 @@ class ConfigurationTest {
     assertFailsToStart(application.withBean(Unreachable.class), "has no effect on private");
     assertFailsToStart(application.withBean(Bypassing.class), "bypasses @VowTransactional");
     assertFailsToStart(application.withUserConfiguration(OwnManager.class), "competes with Vow's");
+  }
+
+  @Test
+  void routerIsNoResourceEvenBehindAProxy() {
+    var enlisting = application.withPropertyValues("vow.resources.router=stock");
+    assertFailsToStart(enlisting.withBean("router", DataSource.class, Router::new), "a resource is one database");
+    assertFailsToStart(
+        enlisting.withBean("router", DataSource.class, () -> new LazyConnectionDataSourceProxy(new Router())),
+        "a resource is one database");
   }
 
   @Test
@@ -122,6 +150,10 @@ class ConfigurationTest {
           assertThat(new JdbcTemplate(embedded).queryForList("select name from item", String.class))
               .containsExactly("alone");
         });
+  }
+
+  private static DataSource unpooled(URI database, String parameters) {
+    return new DriverManagerDataSource(Servers.jdbcUrl(database) + parameters);
   }
 
   private static void assertFailsToStart(ApplicationContextRunner runner, String text) {
