@@ -8,9 +8,13 @@ import feign.Request;
 import feign.Response;
 import feign.Target;
 import feign.Util;
+import feign.codec.Decoder;
 import java.io.IOException;
+import java.lang.invoke.MethodHandles;
 import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
 import java.net.URI;
 import java.util.Collection;
 import java.util.HashMap;
@@ -25,23 +29,39 @@ import vow.internal.Errors;
 
 /**
  * Makes the requests of a Feign client a part of the caller's transaction. Spring Cloud OpenFeign finds this bean; add
- * it to a {@code Feign.Builder} yourself. A circuit breaker may send a request from another thread, or not at all.
+ * it to any other builder yourself:
+ *
+ * <pre>{@code
+ * Payments payments = Feign.builder().addCapability(vowFeignCapability).target(Payments.class, "http://payments:8080");
+ * }</pre>
+ *
+ * <p>A circuit breaker may send a request from another thread, or not at all. If it returns a fallback instead, the
+ * caller would commit without the service's work. So a method that returns must have the service's own response.
  */
 public final class VowFeignCapability implements Capability {
   private final Vow vow;
   private final VowInterceptor interceptor;
   /** Set on the thread that sends the request. */
   private final ThreadLocal<Invocation> invocations = new ThreadLocal<>();
+  /** The target of the thread's latest client whose builder has used the factory from this capability. */
+  private final ThreadLocal<Target<?>> latestGuarded = new ThreadLocal<>();
 
   /** One call of a client's method in a transaction. */
   private static final class Invocation {
     final Transaction transaction;
     /** True once the service's own response, or its expected error, is the result. */
     volatile boolean hasResult;
+    /** True if the service has responded, and the decoder has not failed. */
+    volatile boolean hasResponse;
 
     Invocation(Transaction transaction) {
       this.transaction = transaction;
     }
+  }
+
+  /** Code that may throw anything, as the method of a proxy does. */
+  interface Body {
+    Object run() throws Throwable;
   }
 
   VowFeignCapability(Vow vow, VowInterceptor interceptor) {
@@ -53,6 +73,8 @@ public final class VowFeignCapability implements Capability {
   public InvocationHandlerFactory enrich(InvocationHandlerFactory factory) {
     return (target, handlers) -> {
       InvocationHandler plain = factory.create(target, handlers);
+      latestGuarded.set(target);
+
       return (proxy, method, arguments) -> {
         if (method.getDeclaringClass() == Object.class) {
           return method.getName().equals("equals") ? proxy == arguments[0] : plain.invoke(proxy, method, arguments);
@@ -66,11 +88,15 @@ public final class VowFeignCapability implements Capability {
 
         var invocation = new Invocation(transaction);
         Map<Method, MethodHandler> carrying = new HashMap<>(handlers);
-        carrying.put(method, values -> invoke(invocation, handlers.get(method), values));
+        carrying.put(method, values -> {
+          Object result = within(invocation, () -> handlers.get(method).invoke(values));
+          invocation.hasResult = true;
+          return result;
+        });
         Object result = factory.create(target, carrying).invoke(proxy, method, arguments);
 
-        if (!invocation.hasResult && transaction.includes(uriOf(target))) {
-          transaction.fail(Errors.CALL_REPLACED.with(target.type().getSimpleName() + "." + method.getName()));
+        if (!invocation.hasResult) {
+          reportFallback(transaction, target, method);
         }
         return result;
       };
@@ -96,17 +122,88 @@ public final class VowFeignCapability implements Capability {
     };
   }
 
+  @Override
+  public Decoder enrich(Decoder decoder) {
+    return (response, type) -> {
+      try {
+        return decoder.decode(response, type);
+      } catch (IOException | RuntimeException error) {
+        if (invocations.get() != null) {
+          invocations.get().hasResponse = false;
+        }
+        throw error;
+      }
+    };
+  }
+
+  /**
+   * Creates a client, and guards it from the outside if its builder has dropped the factory from this capability.
+   * Sentinel's builder does that. Such a client must send its requests from the caller's thread.
+   */
+  Object createGuarded(Target<?> target, Body creation) throws Throwable {
+    Object client = creation.run();
+    boolean isGuarded = latestGuarded.get() == target;
+    latestGuarded.remove();
+    if (isGuarded) {
+      return client;
+    }
+
+    return Proxy.newProxyInstance(target.type().getClassLoader(), new Class<?>[] {target.type()},
+        (proxy, method, arguments) -> invokeGuarded(target, client, proxy, method, arguments));
+  }
+
+  private Object invokeGuarded(Target<?> target, Object client, Object proxy, Method method, Object[] arguments)
+      throws Throwable {
+    Class<?> owner = method.getDeclaringClass();
+    if (owner == Object.class) {
+      return method.getName().equals("equals") ? proxy == arguments[0] : forward(client, method, arguments);
+    }
+    if (method.isDefault()) { // It runs on the proxy, so that each of its calls is guarded.
+      return MethodHandles.privateLookupIn(owner, MethodHandles.lookup())
+          .unreflectSpecial(method, owner)
+          .asFixedArity()
+          .bindTo(proxy)
+          .invokeWithArguments(arguments);
+    }
+
+    Transaction transaction = currentTransaction();
+    if (transaction == null) {
+      interceptor.begin(null, uriOf(target));
+      return forward(client, method, arguments);
+    }
+
+    var invocation = new Invocation(transaction);
+    Object result = within(invocation, () -> forward(client, method, arguments));
+    if (!invocation.hasResult && !invocation.hasResponse) {
+      reportFallback(transaction, target, method);
+    }
+    return result;
+  }
+
+  private static Object forward(Object client, Method method, Object[] arguments) throws Throwable {
+    try {
+      method.trySetAccessible(); // The interface need not be public.
+      return method.invoke(client, arguments);
+    } catch (InvocationTargetException error) {
+      throw error.getCause();
+    }
+  }
+
+  private static void reportFallback(Transaction transaction, Target<?> target, Method method) {
+    if (transaction.includes(uriOf(target))) {
+      transaction.fail(Errors.CALL_REPLACED.with(target.type().getSimpleName() + "." + method.getName()));
+    }
+  }
+
   private Transaction currentTransaction() {
     return vow.current().orElse(invocations.get() == null ? null : invocations.get().transaction);
   }
 
-  private Object invoke(Invocation invocation, MethodHandler handler, Object[] arguments) throws Throwable {
+  private Object within(Invocation invocation, Body body) throws Throwable {
     Invocation outer = invocations.get();
     invocations.set(invocation);
     try {
-      Object result = handler.invoke(arguments);
-      invocation.hasResult = true;
-      return result;
+      return body.run();
     } finally {
       invocations.set(outer);
     }
@@ -119,8 +216,10 @@ public final class VowFeignCapability implements Capability {
     call.complete(response.status(), header(response, Call.BRANCHES_HEADER), problem);
 
     // The call has decided whether this status prevents the commit, so a fallback may handle it.
-    if (response.status() >= 400 && invocations.get() != null) {
-      invocations.get().hasResult = true;
+    Invocation invocation = invocations.get();
+    if (invocation != null) {
+      invocation.hasResult |= response.status() >= 400;
+      invocation.hasResponse = true;
     }
     return isProblem ? response.toBuilder().body(problem).build() : response;
   }

@@ -1,8 +1,13 @@
 package vow.spring.web;
 
 import java.util.function.Supplier;
+import java.util.stream.Stream;
+import org.aopalliance.intercept.MethodInterceptor;
+import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.support.MergedBeanDefinitionPostProcessor;
+import org.springframework.beans.factory.support.RootBeanDefinition;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
@@ -10,6 +15,7 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
+import org.springframework.util.ClassUtils;
 import org.springframework.web.client.RestClient;
 import org.springframework.web.client.RestTemplate;
 import org.springframework.web.reactive.function.client.ExchangeFilterFunction;
@@ -31,9 +37,16 @@ public class VowWebAutoConfiguration {
     return new VowInterceptor(vow, guard);
   }
 
+  /**
+   * Vow's interceptor must be the first, or another one could replace a request with a fallback unseen. Sentinel puts
+   * its own first, in a post-processor of a type that Spring runs after all others. So this one has that type too.
+   */
   @Bean
   static BeanPostProcessor vowRestClients(ObjectProvider<VowInterceptor> interceptor) {
-    return new BeanPostProcessor() {
+    return new MergedBeanDefinitionPostProcessor() {
+      @Override
+      public void postProcessMergedBeanDefinition(RootBeanDefinition definition, Class<?> type, String name) {}
+
       @Override
       public Object postProcessAfterInitialization(Object bean, String name) {
         if (bean instanceof RestTemplate template) {
@@ -95,9 +108,35 @@ public class VowWebAutoConfiguration {
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnClass(name = "feign.Capability")
   static class Feign {
+    private static final String TARGETER = "org.springframework.cloud.openfeign.Targeter";
+
     @Bean
     VowFeignCapability vowFeignCapability(Vow vow, VowInterceptor interceptor) {
       return new VowFeignCapability(vow, interceptor);
+    }
+
+    /** Spring Cloud creates each client with the one method of its Targeter, whose last argument is the target. */
+    @Bean
+    static BeanPostProcessor vowFeignClients(ObjectProvider<VowFeignCapability> capability) {
+      MethodInterceptor guard = call -> {
+        Object[] arguments = call.getArguments();
+        return arguments.length > 0 && arguments[arguments.length - 1] instanceof feign.Target<?> target
+            ? capability.getObject().createGuarded(target, call::proceed)
+            : call.proceed();
+      };
+
+      return new BeanPostProcessor() {
+        @Override
+        public Object postProcessAfterInitialization(Object bean, String name) {
+          if (Stream.of(ClassUtils.getAllInterfaces(bean)).noneMatch(type -> type.getName().equals(TARGETER))) {
+            return bean;
+          }
+
+          var factory = new ProxyFactory(bean);
+          factory.addAdvice(guard);
+          return factory.getProxy();
+        }
+      };
     }
   }
 
