@@ -18,6 +18,7 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
+import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.jdbc.datasource.DelegatingDataSource;
 import org.springframework.jdbc.datasource.lookup.AbstractRoutingDataSource;
 import org.springframework.transaction.TransactionManager;
@@ -116,6 +117,17 @@ public final class DataSources implements BeanPostProcessor, SmartInitializingSi
         rejectManager(name, jdbc.getDataSource());
       }
     });
+
+    // Spring's own manager takes its connection at the begin, whereas a branch begins at its first statement. If that
+    // one reads from a replica, the later writes would go there too.
+    DataSource primary = beans.getBeanProvider(DataSource.class).getIfUnique();
+    if (primary instanceof AbstractRoutingDataSource && isManaged(primary)) {
+      beans.getBean(VowTransactionManager.class).onBegin(transaction -> {
+        if (transaction.isLocal()) {
+          DataSourceUtils.getConnection(primary); // Spring keeps it until the transaction ends.
+        }
+      });
+    }
   }
 
   private boolean isOrWraps(DataSource source, String className) {

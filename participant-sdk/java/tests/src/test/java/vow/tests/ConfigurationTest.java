@@ -96,6 +96,21 @@ class ConfigurationTest {
   }
 
   @Test
+  void localTransactionKeepsTheTargetOfItsBegin() {
+    new ApplicationContextRunner()
+        .withConfiguration(AutoConfigurations.of(VowAutoConfiguration.class))
+        .withBean("router", Router.class, Router::new)
+        .run(context -> locally(context, () -> {
+          Router.key = "stock"; // as an aspect does around a method that reads from a replica
+          new JdbcTemplate(context.getBean(DataSource.class)).queryForList("select * from item");
+          Router.key = "orders";
+          insert(context, "router", "order");
+        }));
+
+    assertThat(ShopTest.committed()).containsExactly("order");
+  }
+
+  @Test
   void localWorkNeedsNoCoordinator() {
     withStock.withPropertyValues("vow.resources.stock=stock", "vow.coordinator-timeout=200ms")
         .withPropertyValues("vow.endpoints=127.0.0.1:1")
