@@ -86,6 +86,12 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   public void onError(SQLException error) {
     mayBeDemoted |=
         database.isPostgres() ? state(error).equals("25006") : MYSQL_READ_ONLY.contains(error.getErrorCode());
+
+    // MySQL's driver does not know that the session is in a transaction. With autoReconnect, it would send the next
+    // statement to a new session, where it commits alone.
+    if (error.getSQLState() != null && hasState(error, "08")) {
+      abort();
+    }
   }
 
   /** Throws unless this branch can be a part of a two-phase commit. */

@@ -2,6 +2,7 @@ package vow.tests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
 import com.zaxxer.hikari.HikariDataSource;
 import java.net.URI;
@@ -23,6 +24,7 @@ import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.support.TransactionTemplate;
+import vow.TransactionOptions;
 import vow.Vow;
 import vow.spring.VowAutoConfiguration;
 import vow.spring.VowTransactional;
@@ -108,6 +110,20 @@ class ConfigurationTest {
         }));
 
     assertThat(ShopTest.committed()).containsExactly("order");
+  }
+
+  @Test
+  void driverDoesNotReconnectInATransaction() {
+    assumeFalse(Servers.IS_POSTGRES);
+    Vow vow = Vow.builder().endpoints(Servers.CLUSTER.endpoints()).build();
+    var jdbc = new JdbcTemplate(vow.enlist("orders", unpooled(Servers.ORDERS, "&autoReconnect=true")));
+
+    ShopTest.swallow(() -> vow.run(TransactionOptions.named("lost").withMaxAttempts(1), () -> {
+      ShopTest.ORDERS.execute("kill " + jdbc.queryForObject("select connection_id()", Long.class));
+      ShopTest.swallow(() -> jdbc.queryForList("select sleep(60)"));
+      return jdbc.update("insert into item values ('alone', 0)");
+    }));
+    assertThat(ShopTest.committed()).isEmpty();
   }
 
   @Test
