@@ -288,6 +288,12 @@ def java(catalog):
                                  error.message["java"], error.remedy["java"])
         yield f"  public static final ErrorTemplate {error.id.replace('.', '_').upper()} = {template};"
 
+    yield "\n  // The codes of the coordinator's verdicts, and of its reasons for a rollback."
+    for verdict, code in VERDICT_CODES.items():
+        yield f"  public static final String VERDICT_{verdict.upper()} = {quote(code)};"
+    for reason in catalog.reasons():
+        yield f"  public static final String REASON_{reason.name.upper()} = {quote(reason.code)};"
+
     yield "\n  /** Returns the error for an error number of MySQL. */"
     yield "  public static ErrorTemplate mysql(int number) {\n    return switch (number) {"
     for error in catalog.mysql_errors:

@@ -174,6 +174,50 @@ public final class Errors {
         "beginning branch {} in PostgreSQL failed: {}",
         "no work has run; see the server's message");
 
+  // The codes of the coordinator's verdicts, and of its reasons for a rollback.
+  public static final String VERDICT_ROLLED_BACK = "VOW-2101";
+  public static final String VERDICT_FORGOTTEN = "VOW-2004";
+  public static final String VERDICT_WRONG_CLUSTER = "VOW-2010";
+  public static final String VERDICT_DENIED = "VOW-2013";
+  public static final String VERDICT_OVERLOADED = "VOW-3003";
+  public static final String VERDICT_INVALID = "VOW-3004";
+  public static final String REASON_REQUESTED = "VOW-2101";
+  public static final String REASON_DEADLINE_EXCEEDED = "VOW-2102";
+  public static final String REASON_VOTE_REFUSED = "VOW-2103";
+  public static final String REASON_VOTE_MISSING = "VOW-2104";
+  public static final String REASON_VOTE_NOT_LISTED = "VOW-2105";
+  public static final String REASON_VOTE_MISMATCH = "VOW-2106";
+  public static final String REASON_OUTCOME_QUERIED = "VOW-2107";
+  public static final String REASON_LEADER_CHANGED = "VOW-2108";
+  public static final String REASON_ENLISTMENT_MISMATCH = "VOW-2109";
+  public static final String REASON_PREPARATION_MISMATCH = "VOW-2110";
+  public static final String REASON_VOTED_AFTER_COMMIT = "VOW-2111";
+  public static final String REASON_ALL_READ_ONLY = "VOW-2112";
+  public static final String REASON_DECISION_COMPACTED = "VOW-2113";
+  public static final String REASON_TOO_MANY_TOMBSTONES = "VOW-2114";
+  public static final String REASON_STEP_OBSOLETE = "VOW-2115";
+  public static final String REASON_SESSION_RETIRED = "VOW-2116";
+  public static final String REASON_HISTORY_LOST = "VOW-2117";
+  public static final String REASON_FORCED = "VOW-2118";
+  public static final String REASON_DUPLICATE_KEY = "VOW-2119";
+  public static final String REASON_BEGIN_TIME_IN_FUTURE = "VOW-2120";
+  public static final String REASON_TIMEOUT_TOO_LONG = "VOW-2121";
+  public static final String REASON_UNKNOWN_SESSION = "VOW-2122";
+  public static final String REASON_TOO_MANY_BRANCHES = "VOW-2123";
+  public static final String REASON_NOT_ENLISTED = "VOW-2124";
+  public static final String REASON_COMMIT_MISMATCH = "VOW-2125";
+  public static final String REASON_RESERVED_BRANCH_NAME = "VOW-2126";
+  public static final String REASON_UNKNOWN_DESTINATION = "VOW-2127";
+  public static final String REASON_REGISTERED_TRANSACTION = "VOW-2128";
+  public static final String REASON_RESOURCE_UNSERVED = "VOW-2129";
+  public static final String REASON_TOO_MANY_OPEN = "VOW-2130";
+  public static final String REASON_TOO_MANY_UNDELIVERED = "VOW-2132";
+  public static final String REASON_TOO_MANY_RESOURCES = "VOW-2133";
+  public static final String REASON_BACKLOG_FULL = "VOW-2134";
+  public static final String REASON_STATE_QUOTA_FULL = "VOW-2135";
+  public static final String REASON_TOO_MANY_SAGAS = "VOW-2136";
+  public static final String REASON_MEMBERS_TOO_OLD = "VOW-2137";
+
   /** Returns the error for an error number of MySQL. */
   public static ErrorTemplate mysql(int number) {
     return switch (number) {

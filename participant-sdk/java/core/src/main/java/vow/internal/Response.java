@@ -7,10 +7,10 @@ import vow.VowException;
 
 /** A response of the coordinator. A rejection by status has the form of a verdict too. */
 public record Response(Verdict verdict, JsonNode body) {
-  private static final ErrorTemplate OVERLOADED = new ErrorTemplate("VOW-3003", "rolled_back", Outcome.ROLLED_BACK,
-      true, "the coordinator rejected '{}': {}", "retry later, or add capacity");
-  private static final ErrorTemplate INVALID = new ErrorTemplate("VOW-3004", "rolled_back", Outcome.ROLLED_BACK, false,
-      "the coordinator rejected '{}': {}", "correct the request");
+  private static final ErrorTemplate OVERLOADED = new ErrorTemplate(Errors.VERDICT_OVERLOADED, "rolled_back",
+      Outcome.ROLLED_BACK, true, "the coordinator rejected '{}': {}", "retry later, or add capacity");
+  private static final ErrorTemplate INVALID = new ErrorTemplate(Errors.VERDICT_INVALID, "rolled_back",
+      Outcome.ROLLED_BACK, false, "the coordinator rejected '{}': {}", "correct the request");
 
   public enum Verdict {
     COMMITTED, NOTHING_TO_COMMIT, ROLLED_BACK, FORGOTTEN, ACCEPTED, OPEN,
@@ -80,7 +80,7 @@ public record Response(Verdict verdict, JsonNode body) {
     }
 
     boolean isRetryable = body.path("retryable").asBoolean();
-    String remedy = code.equals("VOW-2102") ? Errors.DEADLINE_PASSED.remedy() : text("remedy");
+    String remedy = code.equals(Errors.REASON_DEADLINE_EXCEEDED) ? Errors.DEADLINE_PASSED.remedy() : text("remedy");
     return new ErrorTemplate(code, "rolled_back", Outcome.ROLLED_BACK, isRetryable, "'{}' was not committed: {}", "{}")
         .with(name, describe(), remedy);
   }
