@@ -12,6 +12,10 @@ import vow.internal.Json;
 /**
  * A message for {@link Resource#publish}. Begin with {@link #of}.
  *
+ * <pre>{@code
+ * Message message = Message.of("order-placed", "order-17", "{}").withHeader("tenant", "north").withLockKey();
+ * }</pre>
+ *
  * @param topic the topic, which selects the routes of the relay
  * @param key the key; the messages of one topic and key are delivered in order
  * @param payload at most 512 KiB

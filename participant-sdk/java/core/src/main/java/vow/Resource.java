@@ -34,7 +34,16 @@ public final class Resource implements DataSource {
     return database.name();
   }
 
-  /** Publishes a message if and only if the thread's transaction commits. {@return the ID of the message} */
+  /**
+   * Publishes a message if and only if the thread's transaction commits. {@return the ID of the message}
+   *
+   * <pre>{@code
+   * vow.run("place-order", () -> {
+   *   long orderId = insertOrder(orders);
+   *   orders.publish(Message.of("order-placed", "order-" + orderId, "{\"quantity\": 2}"));
+   * });
+   * }</pre>
+   */
   public String publish(Message message) {
     return withTables("publish", "vow_outbox", (transaction, tables) -> {
       String headers = message.encodeHeaders(vow.tracing.traceparent());
@@ -54,6 +63,14 @@ public final class Resource implements DataSource {
 
   /**
    * Records in the thread's transaction that a consumer has processed a message.
+   *
+   * <pre>{@code
+   * vow.run("reserve", () -> {
+   *   if (stock.once("reservations", messageId)) {
+   *     reserveItem(stock);
+   *   }
+   * });
+   * }</pre>
    *
    * @return false if it has done so before, so that the caller must skip the message
    */

@@ -7,6 +7,10 @@ import vow.internal.Json;
 /**
  * A saga to start. Begin with {@link #of} or {@link #named}.
  *
+ * <pre>{@code
+ * Saga booking = Saga.of(Files.readString(Path.of("booking.json"))).withInput(Map.of("nights", 3)).withKey("trip-17");
+ * }</pre>
+ *
  * @param definition the definition as JSON, or the name of a saga as code as a JSON string
  * @param input a map, a record or any other value that Jackson can convert to JSON; may be null
  * @param key the idempotency key, or null; a start in a transaction needs none

@@ -71,7 +71,13 @@ public final class Sagas {
     this.vow = vow;
   }
 
-  /** Starts a saga. In a transaction, it starts if and only if that commits. {@return the ID of the saga} */
+  /**
+   * Starts a saga. In a transaction, it starts if and only if that commits. {@return the ID of the saga}
+   *
+   * <pre>{@code
+   * String sagaId = vow.sagas().start(Saga.named("book-trip").withInput(Map.of("nights", 3)).withKey("trip-17"));
+   * }</pre>
+   */
   public String start(Saga saga) {
     Transaction transaction = vow.bound();
     if (transaction != null) {
@@ -91,18 +97,39 @@ public final class Sagas {
     return response.text("saga");
   }
 
-  /** Sends a signal to the saga with this ID. The body may be null. It cannot be a part of a transaction. */
+  /**
+   * Sends a signal to the saga with this ID. The body may be null. It cannot be a part of a transaction.
+   *
+   * <pre>{@code
+   * Sagas.SignalResult result = vow.sagas().signal(sagaId, "approval", Map.of("approver", "alice"));
+   * }</pre>
+   */
   public SignalResult signal(String id, String signal, Object body) {
     return sendSignal("/v1/sagas/" + escape(id) + "/signals/" + escape(signal), Json.object(), body);
   }
 
-  /** Sends a signal to the saga with this name and key. */
+  /**
+   * Sends a signal to the saga with this name and key.
+   *
+   * <pre>{@code
+   * vow.sagas().signalByKey("book-trip", "trip-17", "approval", null);
+   * }</pre>
+   */
   public SignalResult signalByKey(String sagaName, String key, String signal, Object body) {
     return sendSignal(
         "/v1/signals", Json.object().put("saga_name", sagaName).put("key", key).put("signal", signal), body);
   }
 
-  /** Waits until the saga has finished, or for at most the timeout. {@return its status at that time} */
+  /**
+   * Waits until the saga has finished, or for at most the timeout. {@return its status at that time}
+   *
+   * <pre>{@code
+   * Sagas.Status status = vow.sagas().waitFor(sagaId, Duration.ofSeconds(30));
+   * if (status.state() == Sagas.State.COMPLETED) {
+   *   String confirmation = status.resultAs(String.class);
+   * }
+   * }</pre>
+   */
   public Status waitFor(String id, Duration timeout) {
     rejectInTransaction("wait for");
 

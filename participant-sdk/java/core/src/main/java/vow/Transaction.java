@@ -89,7 +89,13 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     return true;
   }
 
-  /** Adds a label, by which {@code vow search} finds the transaction. Only those of the initiator have an effect. */
+  /**
+   * Adds a label, by which {@code vow search} finds the transaction. Only those of the initiator have an effect.
+   *
+   * <pre>{@code
+   * vow.current().orElseThrow().label("order", 17);
+   * }</pre>
+   */
   public void label(String name, Object value) {
     Map<String, String> all = new LinkedHashMap<>(labels);
     all.put(name, String.valueOf(value));
@@ -117,7 +123,13 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     return error;
   }
 
-  /** Runs the callback outside the transaction, once it has committed. A crash loses it, and its failure is logged. */
+  /**
+   * Runs the callback outside the transaction, once it has committed. A crash loses it, and its failure is logged.
+   *
+   * <pre>{@code
+   * vow.current().orElseThrow().afterCommit(() -> System.out.println("the order is placed"));
+   * }</pre>
+   */
   public void afterCommit(Runnable callback) {
     afterCompletion(outcome -> {
       if (outcome == Outcome.COMMITTED) {
@@ -126,7 +138,17 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     });
   }
 
-  /** Passes the outcome to the listener. A called service learns it only after its response, on another thread. */
+  /**
+   * Passes the outcome to the listener. A called service learns it only after its response, on another thread.
+   *
+   * <pre>{@code
+   * vow.current().orElseThrow().afterCompletion(outcome -> {
+   *   if (outcome == Outcome.ROLLED_BACK) {
+   *     new File("invoice-17.pdf").delete();
+   *   }
+   * });
+   * }</pre>
+   */
   public void afterCompletion(Consumer<Outcome> listener) {
     if (state == State.FINISHED) {
       throw Errors.TRANSACTION_FINISHED.with("a callback");
@@ -134,7 +156,18 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     listeners.add(listener);
   }
 
-  /** Lets the calls of the work end with one of these 4xx statuses, without preventing the commit. */
+  /**
+   * Lets the calls of the work end with one of these 4xx statuses, without preventing the commit.
+   *
+   * <pre>{@code
+   * Transaction transaction = vow.current().orElseThrow();
+   * try {
+   *   transaction.expecting(List.of(404), () -> restClient.get().uri("/coupons/7").retrieve().body(String.class));
+   * } catch (HttpClientErrorException.NotFound missing) {
+   *   insertOrder(orders); // The transaction can still commit.
+   * }
+   * }</pre>
+   */
   public <T, E extends Exception> T expecting(List<Integer> statuses, Work<T, E> work) throws E {
     return calls.expecting(statuses, work);
   }
@@ -150,6 +183,22 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
 
   /**
    * Begins a call to another service, for an integration with an HTTP client.
+   *
+   * <pre>{@code
+   * URI uri = URI.create("http://payments:8080/charges");
+   * Call call = vow.current().orElseThrow().call(uri);
+   * HttpRequest.Builder request = HttpRequest.newBuilder(uri).POST(BodyPublishers.noBody());
+   * call.headers().forEach(request::header);
+   *
+   * try {
+   *   HttpResponse<byte[]> response = httpClient.send(request.build(), BodyHandlers.ofByteArray());
+   *   String branches = response.headers().firstValue(Call.BRANCHES_HEADER).orElse(null);
+   *   boolean isProblem = response.headers().firstValue("Content-Type").orElse("").startsWith(Call.PROBLEM_TYPE);
+   *   call.complete(response.statusCode(), branches, isProblem ? response.body() : null);
+   * } catch (IOException error) {
+   *   throw call.fail(error);
+   * }
+   * }</pre>
    *
    * @return the call, or null if the request is not a part of the transaction
    * @throws VowException if the transaction must not call this host

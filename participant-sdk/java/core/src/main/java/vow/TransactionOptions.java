@@ -8,6 +8,12 @@ import vow.internal.Names;
 /**
  * The options of a transaction. Begin with {@link #named}.
  *
+ * <pre>{@code
+ * var options = TransactionOptions.named("transfer")
+ *     .withTimeout(Duration.ofSeconds(30))
+ *     .withIsolation(Connection.TRANSACTION_SERIALIZABLE);
+ * }</pre>
+ *
  * @param name the name in errors, traces and the console
  * @param timeout the time limit of each attempt, or null for that of the client
  * @param maxAttempts the greatest number of attempts

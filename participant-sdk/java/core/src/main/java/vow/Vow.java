@@ -77,7 +77,13 @@ public final class Vow implements AutoCloseable {
     return new VowBuilder(System.getenv());
   }
 
-  /** Wraps a pool for PostgreSQL or MySQL. An agent must serve its database under this name. */
+  /**
+   * Wraps a pool for PostgreSQL or MySQL. An agent must serve its database under this name.
+   *
+   * <pre>{@code
+   * DataSource orders = vow.enlist("orders", ordersPool); // Use it wherever the application has used the pool.
+   * }</pre>
+   */
   public Resource enlist(String name, DataSource pool) {
     return enlist(name, pool, null);
   }
@@ -106,7 +112,13 @@ public final class Vow implements AutoCloseable {
     return new Resource(this, new Database(name, false, pool, null));
   }
 
-  /** {@return the enlisted resource with this name} */
+  /**
+   * {@return the enlisted resource with this name}
+   *
+   * <pre>{@code
+   * vow.resource("orders").publish(Message.of("order-placed", "order-17", "{}"));
+   * }</pre>
+   */
   public Resource resource(String name) {
     Resource resource = resources.get(name);
     if (resource == null) {
@@ -117,7 +129,16 @@ public final class Vow implements AutoCloseable {
     return resource;
   }
 
-  /** Runs the work in a transaction with the default options. */
+  /**
+   * Runs the work in a transaction with the default options.
+   *
+   * <pre>{@code
+   * vow.run("place-order", () -> {
+   *   insertOrder(orders);
+   *   reserveItem(stock);
+   * });
+   * }</pre>
+   */
   public <E extends Exception> void run(String name, Work.Action<E> work) throws E {
     run(TransactionOptions.named(name), () -> {
       work.run();
@@ -128,6 +149,14 @@ public final class Vow implements AutoCloseable {
   /**
    * Runs the work in a transaction. It commits if the work returns, and rolls back on any exception. After a transient
    * failure, the work runs again. If the thread already has a transaction, the work joins it.
+   *
+   * <pre>{@code
+   * var options = TransactionOptions.named("place-order").withTimeout(Duration.ofSeconds(30));
+   * long orderId = vow.run(options, () -> {
+   *   reserveItem(stock);
+   *   return insertOrder(orders);
+   * });
+   * }</pre>
    *
    * @return the result of the work
    * @throws OutcomeUnknownException if the transaction may have committed
@@ -152,12 +181,24 @@ public final class Vow implements AutoCloseable {
     }
   }
 
-  /** Runs the work outside the thread's transaction. Its effects stay after a rollback, and repeat in each retry. */
+  /**
+   * Runs the work outside the thread's transaction. Its effects stay after a rollback, and repeat in each retry.
+   *
+   * <pre>{@code
+   * vow.withoutTransaction(() -> jdbc.update("INSERT INTO audit (event) VALUES ('order attempted')"));
+   * }</pre>
+   */
   public <T, E extends Exception> T withoutTransaction(Work<T, E> work) throws E {
     return framework.within(null, work);
   }
 
-  /** {@return the thread's transaction} */
+  /**
+   * {@return the thread's transaction}
+   *
+   * <pre>{@code
+   * vow.current().ifPresent(transaction -> transaction.label("customer", 42));
+   * }</pre>
+   */
   public Optional<Transaction> current() {
     return Optional.ofNullable(bound());
   }
@@ -167,7 +208,18 @@ public final class Vow implements AutoCloseable {
     return new Sagas(this);
   }
 
-  /** Waits for the outcome after an {@link OutcomeUnknownException}. It is still unknown after the timeout. */
+  /**
+   * Waits for the outcome after an {@link OutcomeUnknownException}. It is still unknown after the timeout.
+   *
+   * <pre>{@code
+   * try {
+   *   vow.run("place-order", () -> insertOrder(orders));
+   * } catch (OutcomeUnknownException error) {
+   *   // A commit on one database has no xid.
+   *   Outcome outcome = error.xid() == null ? Outcome.UNKNOWN : vow.waitForOutcome(error.xid(), Duration.ofMinutes(1));
+   * }
+   * }</pre>
+   */
   public Outcome waitForOutcome(String xid, Duration wait) {
     if (xid == null || !Names.XID.matcher(xid).matches()) {
       throw Errors.BAD_OPTIONS.with(
@@ -202,7 +254,19 @@ public final class Vow implements AutoCloseable {
     return hosts.contains(uri) || seataHosts.contains(uri);
   }
 
-  /** Runs a request in its caller's transaction. Throws the exception of a handler that has no response. */
+  /**
+   * Runs a request in its caller's transaction. Throws the exception of a handler that has no response.
+   *
+   * <pre>{@code
+   * if (exchange.isStep()) {
+   *   vow.serveStep(vow.resource("orders"), exchange);
+   * } else if (exchange.hasTransaction()) {
+   *   vow.serve(exchange);
+   * } else {
+   *   exchange.handle();
+   * }
+   * }</pre>
+   */
   public void serve(Exchange exchange) throws Exception {
     JoinedTransaction.serve(this, exchange);
   }
@@ -217,7 +281,20 @@ public final class Vow implements AutoCloseable {
     }
   }
 
-  /** {@return the JTA interfaces to this client's transactions} */
+  /**
+   * {@return the JTA interfaces to this client's transactions}
+   *
+   * <pre>{@code
+   * vow.jta().begin();
+   * try {
+   *   insertOrder(orders);
+   * } catch (SQLException error) {
+   *   vow.jta().rollback();
+   *   throw error;
+   * }
+   * vow.jta().commit();
+   * }</pre>
+   */
   public JtaManager jta() {
     return jta;
   }

@@ -13,7 +13,19 @@ import vow.internal.Endpoint;
 import vow.internal.Errors;
 import vow.internal.PemFiles;
 
-/** The settings of a {@link Vow}. A token, a TLS setting or an {@code https://} endpoint enables TLS for all nodes. */
+/**
+ * The settings of a {@link Vow}. A token, a TLS setting or an {@code https://} endpoint enables TLS for all nodes.
+ *
+ * <pre>{@code
+ * Vow vow = Vow.builder()
+ *     .endpoints("vow-a,vow-b,vow-c")
+ *     .caFile(Path.of("/run/secrets/vow-ca.crt"))
+ *     .token(System.getenv("ORDERS_TOKEN"))
+ *     .hosts(List.of("payments:8080"))
+ *     .callHeader("X-Service-Token", System.getenv("SERVICE_TOKEN"))
+ *     .build();
+ * }</pre>
+ */
 public final class VowBuilder {
   Duration timeout = Duration.ofSeconds(10);
   Duration outcomeTimeout = Duration.ofSeconds(30);

@@ -5,6 +5,14 @@ import vow.internal.ErrorTemplate;
 /**
  * An error of Vow. In a transaction, it prevents the commit even if the application catches it. The command
  * {@code vow explain CODE} describes its code.
+ *
+ * <pre>{@code
+ * try {
+ *   vow.run("place-order", () -> insertOrder(orders));
+ * } catch (VowException error) {
+ *   System.err.println(error.code() + " left the transaction " + error.outcome() + "; " + error.remedy());
+ * }
+ * }</pre>
  */
 public class VowException extends RuntimeException {
   private static final long serialVersionUID = 1;

@@ -51,7 +51,13 @@ public final class VowCluster implements BeforeAllCallback {
     return database(resource, () -> url);
   }
 
-  /** Lets the agent serve a database whose URL is known only once its container has started. */
+  /**
+   * Lets the agent serve a database whose URL is known only once its container has started.
+   *
+   * <pre>{@code
+   * var cluster = new VowCluster().database("orders", () -> System.getProperty("orders.url")).password("secret");
+   * }</pre>
+   */
   public VowCluster database(String resource, Supplier<String> url) {
     databases.put(resource, url);
     return this;

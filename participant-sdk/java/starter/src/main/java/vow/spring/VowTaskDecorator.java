@@ -6,6 +6,15 @@ import vow.Vow;
 /**
  * Makes a task fail if a transaction has submitted it and it uses a database or a service, because that work would
  * commit alone. The executors that the application has as beans get it automatically.
+ *
+ * <pre>{@code
+ * @Bean
+ * Executor reports(Vow vow, EscapeGuard guard) {
+ *   var decorator = new VowTaskDecorator(vow, guard);
+ *   ExecutorService threads = Executors.newFixedThreadPool(4);
+ *   return task -> threads.execute(decorator.decorate(task));
+ * }
+ * }</pre>
  */
 public final class VowTaskDecorator implements TaskDecorator {
   private final Vow vow;

@@ -15,6 +15,14 @@ import vow.TransactionOptions;
  * <p>Any exception rolls the transaction back, even a checked one. So does an HTTP response with an error status.
  * If the thread already has a transaction, the method joins it. On a class, the annotation applies to its public
  * methods.
+ *
+ * <pre>{@code
+ * @VowTransactional(timeout = 30)
+ * public void placeOrder() {
+ *   jdbc.update("INSERT INTO orders (item) VALUES ('lamp')");
+ *   restClient.post().uri("http://payments:8080/charges").retrieve().toBodilessEntity();
+ * }
+ * }</pre>
  */
 @Documented
 @Inherited

@@ -8,6 +8,13 @@ import java.security.MessageDigest;
 /**
  * Decides which callers may send a transaction or a saga step. A forged one could hold row locks, or compensate a step.
  * A bean of this type replaces the property {@code vow.trusted-header}. It runs after Spring Security's filters.
+ *
+ * <pre>{@code
+ * @Bean
+ * TrustedCallers trustedCallers() {
+ *   return request -> request.isUserInRole("SERVICE");
+ * }
+ * }</pre>
  */
 @FunctionalInterface
 public interface TrustedCallers {

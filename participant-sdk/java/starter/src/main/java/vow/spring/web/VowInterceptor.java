@@ -24,6 +24,10 @@ import vow.spring.EscapeGuard;
  * Makes the requests of a {@code RestClient} or {@code RestTemplate} a part of the thread's transaction. The starter
  * adds this bean to the clients that are beans or come from Spring Boot's builders. Add it to any other client
  * yourself.
+ *
+ * <pre>{@code
+ * RestClient payments = RestClient.builder().requestInterceptor(vowInterceptor).build();
+ * }</pre>
  */
 public final class VowInterceptor implements ClientHttpRequestInterceptor {
   private final Vow vow;
