@@ -17,8 +17,18 @@ import vow.internal.Errors;
 import vow.internal.Names;
 
 /**
- * The local transaction of an HTTP saga step or its compensation. Both lock one row, so that each takes effect at most
- * once, and in that order. The handler's work follows a savepoint, because a refusal commits the row without that work.
+ * The local transaction of an HTTP saga step or its compensation.
+ *
+ * <p>The coordinator repeats a request that has no response, so requests arrive twice and out of order. Suppose that
+ * the request to book a room is delayed, the saga aborts, and the compensation arrives first. It would free a room that
+ * was never booked, and the late request would then book one that nothing frees.
+ *
+ * <p>So both requests first insert or lock the step's row in {@code vow_branch}, and change it in the same transaction
+ * as the handler's work. A repeated step finds its stored response there, and returns that. A compensation marks the
+ * row as cancelled, and runs its handler only if the step has committed. A step that finds that mark is rejected.
+ *
+ * <p>A handler can refuse its step with 402 or 422. The row must then commit, so that a repetition gets the same
+ * response, but the handler's work must not. That work therefore follows a savepoint.
  */
 final class StepTransaction extends Transaction {
   private static final String JSON = "application/json";
@@ -101,7 +111,7 @@ final class StepTransaction extends Transaction {
       tables = new Tables(branch);
       if (!needsHandler(tables.lockStep(step))) {
         branch.commit();
-        rollBack(); // Only the timer remains.
+        rollBack(); // The branch has ended, so this only stops the timer.
         return;
       }
       tables.execute("savepoint vow_work");
@@ -125,6 +135,8 @@ final class StepTransaction extends Transaction {
     if (step.isCompensation()) {
       // The row changes first, so that a handler that commits by itself cannot run twice.
       tables.setStep(step, "cancelled", null);
+
+      // A step that an operator has completed manually has left no row, but has an effect to compensate.
       boolean hasEffect = row.state().equals("committed") || row.isNew() && !exchange.headers("Vow-Manual").isEmpty();
       return hasEffect || respond(200, "null".getBytes(US_ASCII));
     }
@@ -134,6 +146,7 @@ final class StepTransaction extends Transaction {
       return respond(422, "{\"reason\": \"the step has been compensated\"}".getBytes(US_ASCII));
     }
 
+    // The stored refusal responds only to its own idempotency key. A later generation of the key is a new request.
     boolean hasNewKey = row.state().equals("cancelled") && step.generation() + 1 > row.nonce();
     if (row.isNew() || hasNewKey) {
       return true;

@@ -29,10 +29,22 @@ import vow.internal.Names;
  */
 public abstract sealed class Transaction permits InitiatedTransaction, JoinedTransaction, StepTransaction {
   /*
+   * A database remembers that its transaction has failed. A transaction across several databases and services has no
+   * such place, because each party sees only its own errors. Suppose that the application inserts an order, calls the
+   * payments service, and catches the exception when that call times out. The order's database has seen no error, and
+   * would commit an order whose charge may not exist. So every failure of the SDK passes through fail() before the
+   * application sees it, and commit() rolls back if there was one. The first failure is the result, because later ones
+   * are usually its consequences, and only the cause tells whether another attempt may succeed.
+   *
+   * This class has what all roles share: that failure, the deadline, and the order in which a transaction ends. The
+   * subclasses supply complete() and abandon(): an initiator requests the outcome, a called service votes, and a saga
+   * step commits its one database.
+   *
    *   ACTIVE --commit()--> ENDING --complete()--> FINISHED     A failure of complete() leads to abandon() too.
    *      \---rollBack()--> ENDING --abandon()---> FINISHED
    *
-   * Only an ACTIVE transaction takes work. It stays ACTIVE while the synchronizations flush.
+   * Only an ACTIVE transaction takes work. It stays ACTIVE while the synchronizations run before the commit, because
+   * Hibernate sends its pending writes there.
    */
   private enum State { ACTIVE, ENDING, FINISHED }
 
@@ -272,13 +284,17 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
       throw error;
     }
 
-    vow.bind(null); // The pool must not take the SDK's own statements for the application's.
+    // A pool may be built on another wrapped data source. While the thread has this transaction, that wrapper would
+    // treat the SDK's own requests for a connection as the application's work, and reject them.
+    vow.bind(null);
     try {
       complete();
     } catch (RuntimeException | Error error) {
       Outcome outcome = Outcome.UNKNOWN;
       if (error instanceof VowException own) {
         failure.set(fail(own)); // The result of the commit replaces the report of a timer that has fired meanwhile.
+
+        // A called service that fails does not list its branches, so its caller cannot commit them.
         outcome = this instanceof JoinedTransaction ? Outcome.ROLLED_BACK : own.outcome();
       }
       end(outcome);
@@ -358,7 +374,8 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   }
 
   /**
-   * Ends the unprepared branches, so that a stuck thread holds no locks. A local transaction only loses its statement.
+   * Ends the unprepared branches, so that a stuck thread holds no locks. A cancellation gets time to arrive before the
+   * socket closes. A local transaction only loses its running statement, as with a query timeout.
    */
   private void expire() {
     for (Branch branch : branches.list) {

@@ -9,7 +9,20 @@ import vow.internal.Errors;
 import vow.internal.Json;
 import vow.internal.Names;
 
-/** A branch that can be prepared. Only an agent commits it afterwards. */
+/**
+ * A branch that can be prepared: the database makes its work durable and keeps its locks, until some session commits or
+ * rolls it back by name. This process only prepares and votes. An agent, which outlives it, commits the branch.
+ *
+ * <p>After a failure, this process would rather roll back than leave the locks to the agent, but that is not always
+ * safe. Suppose that it sends its vote, the coordinator commits the transaction, and the response is lost. A rollback
+ * after that timeout would revert this branch while the agents commit the others. So the process may roll back a
+ * prepared branch only before its vote leaves ({@link #takeVote}), or after the coordinator has responded that the
+ * transaction is rolled back ({@link #onRolledBack}).
+ *
+ * <p>The last write of a branch is its <em>marker</em>, a row in {@code vow_xa}. A name that is no longer prepared may
+ * have been committed or rolled back, and the marker tells which, because it exists only if the work has committed. The
+ * insert also reads a value that the begin has stored in the session, so it fails if the session has been reset.
+ */
 public abstract sealed class XaBranch extends Branch permits MysqlBranch, PostgresBranch {
   final Names.Preparation preparation;
   String xid; // null until it is known
@@ -88,7 +101,7 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
 
   abstract String rollbackPreparedStatement();
 
-  /** Queries the connection's facts, outside a transaction. */
+  /** Queries the ID of Vow's tables and the server's setting that the prepare depends on, before the branch begins. */
   abstract Database.Session readSession() throws SQLException;
 
   final void loadSession() throws SQLException {
@@ -100,7 +113,9 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
 
     session = readSession();
     if (!connection.getAutoCommit()) {
-      connection.commit(); // A rollback would revert the pool's initial statements too.
+      // The queries have opened a transaction. A rollback would also revert the SETs with which the pool has
+      // initialized this connection.
+      connection.commit();
     }
     if (session.tableId() != 0) { // Otherwise an agent may still create the row.
       database.sessions.put(physical, session);
