@@ -51,7 +51,7 @@ jobs:
           name: debian12-${{ matrix.runner }}
           path: build/dist
       - run: ./dev release debian13 image chart sdks
-      - run: ./dev release-test
+      - run: ./dev test release-files
       - uses: actions/upload-artifact@v4
         with:
           name: complete-${{ matrix.runner }}

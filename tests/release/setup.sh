@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Shared setup of the release tests, which run as root in a disposable container. The repository is read-only there.
-[ -e /.dockerenv ] || { echo "this script changes the system; run ./dev release-test" >&2 && exit 2; }
+[ -e /.dockerenv ] || { echo "this script changes the system; run ./dev test release-files" >&2 && exit 2; }
 # shellcheck source=tests/lint/expect.sh
 source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../lint/expect.sh"
 

@@ -1,4 +1,4 @@
-# The smallest OpenTelemetry Collector that receives spans and forwards them as JSON. Built by `./dev trace-test`.
+# The smallest OpenTelemetry Collector that receives spans and forwards them as JSON. Built by `./dev test tracing`.
 dist:
   name: otelcol
   output_path: build/tracing/collector

@@ -1,4 +1,4 @@
-"""Tests the example shop's traces against an OpenTelemetry Collector. Run it with `./dev trace-test`."""
+"""Tests the example shop's traces against an OpenTelemetry Collector. Run it with `./dev test tracing`."""
 import json
 import os
 import signal

@@ -22,21 +22,21 @@ packages_of() { # COMMAND
     drogon=(libdrogon-dev libjsoncpp-dev uuid-dev libmariadb-dev-compat libbrotli-dev libhiredis-dev libyaml-cpp-dev)
   fi
   case $1 in
-    build | sim | cluster | openapi-test | trace-test) echo "${build[@]}" ;;
-    image | release-test) echo "${docker[@]}" ;;
+    build | sim | cluster | test_openapi | test_tracing) echo "${build[@]}" ;;
+    image | test_release_files) echo "${docker[@]}" ;;
     release) ;; # each part installs its own tools
     release_archive) echo "${build[@]}" patchelf ;;
     release_debian12) echo "${build[@]}" debhelper ;;
-    compose-test) echo "${docker[@]}" "${compose[@]}" curl sqlite3 ;;
-    k8s-test) echo jq patchelf ;;
+    test_compose) echo "${docker[@]}" "${compose[@]}" curl sqlite3 ;;
+    test_kubernetes) echo jq patchelf ;;
     # The README's example creates its databases with sqlite3.
     install) echo "${build[@]}" sqlite3 make ;;
     demo) echo "${build[@]}" sqlite3 ;;
     demo_with_servers) echo "${build[@]}" "${databases[@]}" ;;
     # The guide's CMake projects use make, and the release fixtures are compressed with xz, and `./dev` is tested with Git.
     test) echo "${build[@]}" "${databases[@]}" pgbouncer make xz-utils git ;;
-    console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter libnss3-tools openssl ;;
-    package-test) echo "${build[@]}" sqlite3 libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc "${drogon[@]}" ;;
+    test_console) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter libnss3-tools openssl ;;
+    test_package) echo "${build[@]}" sqlite3 libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc "${drogon[@]}" ;;
     nightly_newest) echo ca-certificates ccache python3 postgresql-common ;; # the last one creates the user postgres
     nightly_arm64) echo "${build[@]}" g++-aarch64-linux-gnu qemu-user postgresql ;;
     sysroot) echo "${libraries[@]}" ;;

@@ -1,4 +1,4 @@
-"""Browser tests of the console against a three-node cluster. Run them with `./dev console-test`."""
+"""Browser tests of the console against a three-node cluster. Run them with `./dev test console`."""
 
 import json
 import os

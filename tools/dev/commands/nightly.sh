@@ -52,7 +52,7 @@ run_chaos() { ./dev chaos "${@:3}" --seconds $(($2 * 60)) --results "build/chaos
 
 nightly_release() { ./dev test --release; }
 nightly_heavy() { ./dev test --heavy; }
-nightly_console() { ./dev console-test; }
+nightly_console() { ./dev test console; }
 nightly_clients() { ./dev test --clients --release; }
 nightly_libraries() { (check_libraries); }
 nightly_chaos() { run_chaos bank 25 bank --short-retentions; }
@@ -72,9 +72,9 @@ nightly_attacks() {
   for suite in plaintext tls handshakes tenant; do ./dev chaos amplify --attacks "$suite" || status=1; done
   return "$status"
 }
-nightly_openapi() { ./dev openapi-test; }
-nightly_package() { ./dev package-test; }
-nightly_tracing() { ./dev trace-test; }
+nightly_openapi() { ./dev test openapi; }
+nightly_package() { ./dev test package; }
+nightly_tracing() { ./dev test tracing; }
 nightly_asan() { ./dev test --asan; }
 nightly_tsan() { ./dev test --tsan; }
 nightly_headers() { ./dev lint headers; }
@@ -109,10 +109,10 @@ fi
 ! $only_list || exit 0
 
 # Install first, so that sudo does not prompt hours later.
-declare -A package_lists=([clients]="test java go python schema_change" [package]=package-test [tracing]="trace-test go" [headers]=lint_headers
+declare -A package_lists=([clients]="test java go python schema_change" [package]=test_package [tracing]="test_tracing go" [headers]=lint_headers
   [asan]="test sanitizers" [tsan]="test sanitizers" [tidy]=lint_tidy [newest]=nightly_newest [arm64]=nightly_arm64
-  [openapi]="openapi-test python" [amplify]=build [attacks]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
-  [console]=console-test [frameworks]="chaos chaos_frameworks go python" [bench]="bench bench_compare bench_locks java go python"
+  [openapi]="test_openapi python" [amplify]=build [attacks]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
+  [console]=test_console [frameworks]="chaos chaos_frameworks go python" [bench]="bench bench_compare bench_locks java go python"
   [languages]="chaos java go python" [messages]="chaos java go python" [snapshots]="chaos chaos_snapshots java go python"
   [disaster]="chaos go python" [agents]="chaos java go python" [libraries]="test go python" [upgrade]="chaos java go python")
 for check in "${checks[@]}"; do

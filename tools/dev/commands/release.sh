@@ -172,4 +172,4 @@ for part in "${parts[@]}"; do
 done
 chmod 644 "$dist"/*
 (cd "$dist" && sha256sum -- * >"$work/SHA256SUMS" && mv "$work/SHA256SUMS" . && du -h -- *)
-report_success "built Vow $version in build/dist" "./dev release-test"
+report_success "built Vow $version in build/dist" "./dev test release-files"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev console-test [--full] [--filter TEXT] [--pictures]
+# ./dev test console [--full] [--filter TEXT] [--pictures]
 # Tests the web console in Chromium against real nodes, services and databases, with injected failures.
 #
 #   --full         also time each page with 100,000 open transactions and a million in the history, and the failover
@@ -19,12 +19,12 @@ while [ $# -gt 0 ]; do
       filter+=(-k "$2")
       shift
       ;;
-    *) usage_error "unknown option '$1' for console-test" ;;
+    *) usage_error "unknown option '$1' for test console" ;;
   esac
   shift
 done
 
-need_packages_of console-test
+need_packages_of test_console
 mkdir -p build/console
 if [ ! -f build/console/package/axe.min.js ]; then
   command -v npm >/dev/null || need_packages_of npm

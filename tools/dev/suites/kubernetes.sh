@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev k8s-test [SCENARIO...] [OPTION...]
+# ./dev test kubernetes [SCENARIO...] [OPTION...]
 # Tests the Helm chart and the runbooks on the Kubernetes cluster that kubectl reaches, under the example's load.
 #
 # Scenarios, which run in this order; the default is all except soak:
@@ -28,7 +28,7 @@
 # shellcheck source=tools/dev/previous_release.sh
 source tools/dev/previous_release.sh
 
-{ command -v jq && command -v patchelf; } >/dev/null || need_packages_of k8s-test
+{ command -v jq && command -v patchelf; } >/dev/null || need_packages_of test_kubernetes
 if [ -z "${FLOOD_BINARY:-}" ] && [[ ${1:--} == -* || " $* " == *" flood "* ]]; then
   build release bench_memory || die "cannot build bench_memory; see the errors above"
 fi

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev openapi-test [--examples N] [--seed S]
+# ./dev test openapi [--examples N] [--seed S]
 # Checks that a node accepts the requests that docs/reference/openapi.json allows, and that its responses match the document.
 #
 #   --examples N  the number of random requests for each call, besides the boundary values; 100 by default
@@ -18,12 +18,12 @@ while [ $# -gt 0 ]; do
       options+=("${1/examples/max-examples}" "$2")
       shift
       ;;
-    *) usage_error "unknown option '$1' for openapi-test" ;;
+    *) usage_error "unknown option '$1' for test openapi" ;;
   esac
   shift
 done
 
-need_packages_of openapi-test
+need_packages_of test_openapi
 requirements=$PWD/tests/api/openapi/requirements.txt
 need_python_packages "$requirements" --requirement "$requirements"
 build dev vow || die "cannot build vow; see the errors above"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev release-test [quick-start|sdks|archive|packages|image]... [--debian 12|13]
+# ./dev test release-files [quick-start|sdks|archive|packages|image]... [--debian 12|13]
 # Tests the files that `./dev release` has built, in containers of Debian 12 and 13.
 #
 #   quick-start   follow the Python quick start on a bare system without a compiler, within five minutes

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev compose-test
+# ./dev test compose
 # Tests docker/compose.yaml: checks its access control, places orders during crashes, restores a lost cluster, and upgrades.
 #
 # Builds the images vow and vow-shop of this release and of the previous one first. Images that cannot be pulled are replaced
@@ -9,10 +9,10 @@
 # The file needs Compose 2. Debian 12 has only 1.29, so there it is installed from conda-forge in build/compose, which
 # needs micromamba.
 
-[ $# -eq 0 ] || usage_error "compose-test takes no arguments"
+[ $# -eq 0 ] || usage_error "test compose takes no arguments"
 has_compose() { docker compose version >/dev/null 2>&1; }
 has_tools() { command -v curl && command -v sqlite3 && has_compose; }
-has_tools >/dev/null || need_packages_of compose-test
+has_tools >/dev/null || need_packages_of test_compose
 if ! has_compose; then
   need_conda_environment "$PWD/build/compose" docker-compose=2.26.1 # the version of Debian 13
   PATH=$PWD/build/compose/bin:$PATH

@@ -1,12 +1,12 @@
 # shellcheck shell=bash
-# ./dev trace-test
+# ./dev test tracing
 # Tests tracing with the example shop, opentelemetry-cpp and an OpenTelemetry Collector.
 #
 # Debian 12 has neither. The first run installs the library from conda-forge, for which it needs micromamba, and builds
 # the collector with Go, which also comes from conda-forge if it is missing. Both remain in build/tracing.
 
-[ $# -eq 0 ] || usage_error "unknown option '$1' for trace-test"
-need_packages_of trace-test
+[ $# -eq 0 ] || usage_error "unknown option '$1' for test tracing"
+need_packages_of test_tracing
 work=$PWD/build/tracing
 mkdir -p "$work"
 
