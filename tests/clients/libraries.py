@@ -1,6 +1,6 @@
 """Compares the table in docs/reference/supported-libraries.md with the versions that the tests run.
 
-`./dev nightly libraries` installs the newest releases, selects them with VOW_SDK_PYTHON, GOWORK and VOW_TYPESCRIPT_SDK, and
+`./dev test libraries` installs the newest releases, selects them with VOW_SDK_PYTHON, GOWORK and VOW_TYPESCRIPT_SDK, and
 runs the tests first.
 """
 import argparse

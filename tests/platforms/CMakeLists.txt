@@ -1,4 +1,4 @@
-# The application of smoke_test.py. `./dev nightly newest arm64` builds it against each platform's installed SDK.
+# The application of smoke_test.py. `./dev test platforms` builds it against each platform's installed SDK.
 cmake_minimum_required(VERSION 3.25)
 project(transfer LANGUAGES CXX)
 

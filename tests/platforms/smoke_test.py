@@ -1,4 +1,4 @@
-"""Usage: smoke_test.py DIRECTORY [EMULATOR...]. Tests a build of tools/dev/platforms.sh.
+"""Usage: smoke_test.py DIRECTORY [EMULATOR...]. Tests a build of `./dev test platforms`.
 
 A node commits a transaction on PostgreSQL, is killed, and must know the outcome after its restart.
 """

@@ -21,7 +21,7 @@ declare -A covered_paths=(
   [console]="coordinator/api/console coordinator/service/status thrift/client.thrift tests/api/console"
   [clients]="participant-sdk agent coordinator/api/seata coordinator/*/registered/* cli/databases cli/recovery tests/guide
     tests/clients :!$chaos"
-  [libraries]="$other_sdks docs/reference/supported-libraries.md tools/dev/libraries.sh
+  [libraries]="$other_sdks docs/reference/supported-libraries.md tools/dev/suites/libraries.sh
     tests/clients/libraries.py tests/clients/record_imports.py"
   [chaos]="$consensus $commit_protocol $branches $other_sdks :(glob)$chaos/*.py $chaos/workloads/bank.py"
   [agents]="agent coordinator/service/delivery coordinator/service/recovery coordinator/service/session $cpp_sdk/recovery
@@ -47,8 +47,8 @@ declare -A covered_paths=(
   [headers]="*.h"
   [plain]="*.h *.cc *CMakeLists.txt"
   [tidy]="*.h *.cc .clang-tidy"
-  [newest]="cmake CMakeLists.txt $cpp_sdk/package tests/platforms tools/dev/platforms.sh"
-  [arm64]="cmake common/base storage/disk tests/platforms tools/dev/platforms.sh"
+  [newest]="cmake CMakeLists.txt $cpp_sdk/package tests/platforms tools/dev/suites/platforms.sh"
+  [arm64]="cmake common/base storage/disk tests/platforms tools/dev/suites/platforms.sh"
   [bench]="bench"
 )
 

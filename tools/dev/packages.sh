@@ -34,11 +34,11 @@ packages_of() { # COMMAND
     demo) echo "${build[@]}" sqlite3 ;;
     demo_with_servers) echo "${build[@]}" "${databases[@]}" ;;
     # The guide's CMake projects use make, and the release fixtures are compressed with xz, and `./dev` is tested with Git.
-    test) echo "${build[@]}" "${databases[@]}" pgbouncer make xz-utils git ;;
+    test | test_libraries) echo "${build[@]}" "${databases[@]}" pgbouncer make xz-utils git ;;
     test_console) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter libnss3-tools openssl ;;
     test_package) echo "${build[@]}" sqlite3 libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc "${drogon[@]}" ;;
-    nightly_newest) echo ca-certificates ccache python3 postgresql-common ;; # the last one creates the user postgres
-    nightly_arm64) echo "${build[@]}" g++-aarch64-linux-gnu qemu-user postgresql ;;
+    platform_newest) echo ca-certificates ccache python3 postgresql-common ;; # the last one creates the user postgres
+    platform_arm64) echo "${build[@]}" g++-aarch64-linux-gnu qemu-user postgresql ;;
     sysroot) echo "${libraries[@]}" ;;
     devcontainer) echo ca-certificates git less procps sudo ;;
     npm) echo npm ;;
@@ -54,7 +54,7 @@ packages_of() { # COMMAND
     bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;
     # Each check of these commands installs only its own tools.
-    lint | nightly) ;;
+    lint | nightly | test_platforms) ;;
     generate | lint_generated | lint_layering) echo python3 ;;
     format | lint_format) echo clang-format-19 ;;
     lint_shell) echo shellcheck ;;

@@ -9,7 +9,7 @@ from processes import ROOT
 from servers import SERVICE, VOW, Mysql, Postgres, Sandbox
 
 SOURCES = ROOT / "participant-sdk/typescript"
-# `./dev nightly libraries` selects a copy with the newest libraries.
+# `./dev test libraries` selects a copy with the newest libraries.
 PACKAGE = os.environ.get("VOW_TYPESCRIPT_SDK", SOURCES)
 
 OLDEST_PRISMA = "6.19"

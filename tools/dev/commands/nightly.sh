@@ -39,10 +39,6 @@
 
 # shellcheck source=tools/dev/steps.sh
 source tools/dev/steps.sh
-# shellcheck source=tools/dev/platforms.sh
-source tools/dev/platforms.sh
-# shellcheck source=tools/dev/libraries.sh
-source tools/dev/libraries.sh
 # shellcheck source=tools/dev/nightly_paths.sh
 source tools/dev/nightly_paths.sh
 
@@ -54,7 +50,7 @@ nightly_release() { ./dev test --release; }
 nightly_heavy() { ./dev test --heavy; }
 nightly_console() { ./dev test console; }
 nightly_clients() { ./dev test --clients --release; }
-nightly_libraries() { (check_libraries); }
+nightly_libraries() { ./dev test libraries; }
 nightly_chaos() { run_chaos bank 25 bank --short-retentions; }
 nightly_agents() { run_chaos agents 20 bank --agents --short-retentions; }
 nightly_frameworks() { run_chaos frameworks 15 frameworks --short-retentions --commits 10000 --kills 100 --max-pause 25; }
@@ -80,8 +76,8 @@ nightly_tsan() { ./dev test --tsan; }
 nightly_headers() { ./dev lint headers; }
 nightly_plain() { build plain all {bench,tests/sim,tests/explore,tests/api/console,tests/clients/conformance}/all; }
 nightly_tidy() { ./dev lint tidy; }
-nightly_newest() { (check_newest); } # a subshell contains its exports and its exit
-nightly_arm64() { (check_arm64); }
+nightly_newest() { ./dev test platforms newest; }
+nightly_arm64() { ./dev test platforms arm64; }
 nightly_bench() { ./dev bench --json build/benchmarks.json; }
 
 revision='' only_list=false requested=()
@@ -110,7 +106,7 @@ fi
 
 # Install first, so that sudo does not prompt hours later.
 declare -A package_lists=([clients]="test java go python schema_change" [package]=test_package [tracing]="test_tracing go" [headers]=lint_headers
-  [asan]="test sanitizers" [tsan]="test sanitizers" [tidy]=lint_tidy [newest]=nightly_newest [arm64]=nightly_arm64
+  [asan]="test sanitizers" [tsan]="test sanitizers" [tidy]=lint_tidy [newest]=platform_newest [arm64]=platform_arm64
   [openapi]="test_openapi python" [amplify]=build [attacks]=build [chaos]="chaos go python" [patroni]="chaos chaos_patroni go python"
   [console]=test_console [frameworks]="chaos chaos_frameworks go python" [bench]="bench bench_compare bench_locks java go python"
   [languages]="chaos java go python" [messages]="chaos java go python" [snapshots]="chaos chaos_snapshots java go python"

@@ -1,6 +1,11 @@
 # shellcheck shell=bash
-# Runs the tests of the Python, Go and TypeScript SDKs with the newest release of each library, and verifies
-# docs/reference/supported-libraries.md. The newest releases are installed in build/libraries.
+# ./dev test libraries
+# Tests the Python, Go and TypeScript SDKs with the newest release of each library.
+#
+# Also verifies docs/reference/supported-libraries.md. The newest releases are installed in build/libraries, which needs
+# micromamba.
+
+[ $# -eq 0 ] || usage_error "unknown option '$1' for test libraries"
 
 # shellcheck source=tools/dev/languages.sh
 source tools/dev/languages.sh
@@ -19,7 +24,8 @@ check_libraries() {
 
   export VOW_SDK_PYTHON=$libraries_dir/venv/bin/python GOWORK=$libraries_dir/go/go.work
   export VOW_TYPESCRIPT_SDK=$libraries_dir/sdk/typescript
-  ./dev test --clients --filter 'PythonSdk\.test_pytest|GoSdk\.test_with_race_detector|TypescriptSdk\.test_libraries' || status=1
+  ./dev test --clients --release \
+    --filter 'PythonSdk\.test_pytest|GoSdk\.test_with_race_detector|TypescriptSdk\.test_libraries' || status=1
   libraries_table verify || status=1
   return "$status"
 }
@@ -64,3 +70,7 @@ install_newest_node_libraries() {
   run_logged "npm install" "$sdk.log" npm --prefix "$sdk" install --save-dev "${packages[@]/%/@latest}" &&
     run_logged "building the TypeScript SDK" "$sdk.log" npm --prefix "$sdk" run build
 }
+
+need_packages_of test_libraries
+check_libraries || die "the tests with the newest libraries failed; see the output above"
+report_success "the tests with the newest libraries passed"

@@ -1,6 +1,12 @@
 # shellcheck shell=bash
-# Builds the product for other platforms, in build/newest and build/arm64, and runs tests/platforms against each.
+# ./dev test platforms [arm64|newest]...
+# Builds the product for the named platforms, or for both, and runs a smoke test against each.
+#
+#   arm64    Debian's cross-compiler, in build/arm64; the test runs under qemu-user
+#   newest   conda-forge's newest compiler and libraries, in build/newest; needs micromamba
 
+# shellcheck source=tools/dev/steps.sh
+source tools/dev/steps.sh
 # shellcheck source=tools/dev/unpack.sh
 source tools/dev/unpack.sh
 
@@ -60,3 +66,11 @@ build_unoptimized() { # SOURCE_DIRECTORY BUILD_DIRECTORY CMAKE_OPTION...
     -DCMAKE_CXX_FLAGS='-O0 -Werror=deprecated-declarations' -DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=24 &&
     with_progress "building ${2#"$PWD/"}" ninja -C "$2" -k 0 -j "$(build_jobs)"
 }
+
+# A subshell keeps the compiler and the search paths of one platform from the next.
+platform_arm64() { (check_arm64); }
+platform_newest() { (check_newest); }
+
+select_checks "arm64 newest" "$@"
+for check in "${checks[@]}"; do need_packages_of "platform_$check"; done
+run_checks platform
