@@ -7,7 +7,7 @@
 #   --jobs N      the number of targets that run in parallel; the default is 2
 #
 # A target stops at its first finding. Its log, its findings and the inputs that the next run resumes from are in
-# build/fuzz/runs/TARGET.
+# build/fuzz/TARGET.
 
 # shellcheck source=tools/dev/steps.sh
 source tools/dev/steps.sh
@@ -28,12 +28,12 @@ while [ $# -gt 0 ]; do
   shift
 done
 
-fuzzer=build/fuzz/tests/fuzz/fuzzer
+fuzzer=build/asan/tests/fuzz/fuzzer
 # No input of this size justifies an allocation or a delay of this size.
 limits=(-max_len=8192 -malloc_limit_mb=16 -timeout=20)
 
 fuzz_target() { # TARGET
-  local run=build/fuzz/runs/$1 corpus=tests/fuzz/corpus/$1 inputs TIMEFORMAT='cpu: %U %S' finding
+  local run=build/fuzz/$1 corpus=tests/fuzz/corpus/$1 inputs TIMEFORMAT='cpu: %U %S' finding
   inputs=("$run/inputs")
   [ ! -d "$corpus" ] || inputs+=("$corpus")
   mkdir -p "$run"
@@ -52,7 +52,7 @@ fuzz_target() { # TARGET
 }
 
 need_packages_of fuzz
-build fuzz || die "cannot build the fuzzer; see the errors above"
+build asan fuzzer || die "cannot build the fuzzer; see the errors above"
 select_checks "$("$fuzzer" --list | paste -sd ' ')" "${requested[@]}"
 
 export UBSAN_OPTIONS=print_stacktrace=1
