@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev test [--quick|--release|--full|--heavy|--simulation|--asan|--tsan] [--clients] [--filter REGEX]
+# ./dev test [--quick|--release|--full|--heavy|--simulation|--asan|--tsan] [--clients] [--filter REGEX] [--no-run]
 # Builds Vow and runs its tests.
 #
 #   --quick         skip the tests labelled `slow`
@@ -12,10 +12,11 @@
 #   --clients       run only the tests of conformance and of the SDKs other than C++; without --quick, they take
 #                   more than an hour
 #   --filter REGEX  build and run only the tests whose name matches
+#   --no-run        only build the tests; not with --clients
 #
 # The last line of output is "N passed, N failed". A failed build counts as one failure, and so does a run without tests.
 
-preset=dev clients=false filter=()
+preset=dev clients=false only_build=false filter=()
 while [ $# -gt 0 ]; do
   case $1 in
     --quick | --release | --full | --heavy | --simulation | --asan | --tsan)
@@ -23,6 +24,7 @@ while [ $# -gt 0 ]; do
       preset=${1#--}
       ;;
     --clients) clients=true ;;
+    --no-run) only_build=true ;;
     --filter)
       [ $# -ge 2 ] || usage_error "--filter needs a regular expression"
       filter=(--tests-regex "$2")
@@ -43,12 +45,18 @@ source tools/dev/ctest.sh
 source tools/dev/clients.sh
 
 ! $clients || [[ $preset =~ ^(dev|quick|release)$ ]] || usage_error "--clients and --$preset are mutually exclusive"
+! $clients || ! $only_build || usage_error "--clients and --no-run are mutually exclusive"
 need_packages_of test
 [[ $preset != ?san ]] || need_packages_of sanitizers
 if $clients; then
   test_clients "$preset" "${filter[1]:-}"
 else
   [[ $preset == ?san ]] || [ "$preset" = simulation ] || need_mysql
+  if $only_build; then
+    build_tests "$preset" "${filter[@]}" || die "the build failed; see the errors above"
+    report_success "built the tests"
+    exit
+  fi
   if step "build $preset" build_tests "$preset" "${filter[@]}"; then
     step "test $preset" run_tests "$preset" "${filter[@]}" || true
   fi

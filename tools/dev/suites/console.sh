@@ -1,7 +1,8 @@
 # shellcheck shell=bash
-# ./dev test console [--full] [--filter TEXT] [--pictures]
+# ./dev test console [--release|--full] [--filter TEXT] [--pictures]
 # Tests the web console in Chromium against real nodes, services and databases, with injected failures.
 #
+#   --release      test the optimized build
 #   --full         also time each page with 100,000 open transactions and a million in the history, and the failover
 #                  to another node; uses the optimized build, and needs an idle machine
 #   --filter TEXT  run only the tests whose name contains TEXT
@@ -12,6 +13,7 @@
 filter=() pictures='' preset=dev
 while [ $# -gt 0 ]; do
   case $1 in
+    --release) preset=release ;;
     --full) export VOW_FULL=1 && preset=release ;;
     --pictures) pictures=1 ;;
     --filter)
