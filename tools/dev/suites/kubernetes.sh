@@ -24,14 +24,35 @@
 # The test needs kubectl and Helm. It creates and deletes its own namespace. The cluster must be able to run the images in
 # the variables VOW_IMAGE, SHOP_IMAGE, PREVIOUS_VOW_IMAGE, PREVIOUS_SHOP_IMAGE, POSTGRES_IMAGE and MARIADB_IMAGE; see
 # tests/docker/README.md. The flood builds bench_memory and copies it into a pod, unless FLOOD_BINARY names that binary.
+#
+# With K8S_LOAD_IMAGE, the test builds the first four images from the working tree instead, and loads them into the cluster. The
+# variable has a command that takes the path of an image archive, such as `kind load image-archive`. POSTGRES_IMAGE and
+# MARIADB_IMAGE are then loaded too, if they are set.
 
 # shellcheck source=tools/dev/previous_release.sh
 source tools/dev/previous_release.sh
+
+load_images() {
+  local load image archive=$PWD/build/kubernetes-image.tar
+  (source tools/dev/commands/image.sh --previous) || exit
+  export VOW_IMAGE=vow:latest SHOP_IMAGE=vow-shop:latest
+  export PREVIOUS_VOW_IMAGE=vow:$previous_version PREVIOUS_SHOP_IMAGE=vow-shop:$previous_version
+
+  read -ra load <<<"$K8S_LOAD_IMAGE"
+  for image in "$VOW_IMAGE" "$SHOP_IMAGE" "$PREVIOUS_VOW_IMAGE" "$PREVIOUS_SHOP_IMAGE" ${POSTGRES_IMAGE:+"$POSTGRES_IMAGE"} \
+    ${MARIADB_IMAGE:+"$MARIADB_IMAGE"}; do
+    info "loading $image"
+    docker save --output "$archive" "$image"
+    "${load[@]}" "$archive" || die "cannot load $image with '$K8S_LOAD_IMAGE'"
+  done
+  rm "$archive"
+}
 
 { command -v jq && command -v patchelf; } >/dev/null || need_packages_of test_kubernetes
 if [ -z "${FLOOD_BINARY:-}" ] && [[ ${1:--} == -* || " $* " == *" flood "* ]]; then
   build release bench_memory || die "cannot build bench_memory; see the errors above"
 fi
 if [[ ${1:--} == -* || " $* " == *" upgrade "* ]]; then need_previous_sources; fi
+if [ -n "${K8S_LOAD_IMAGE:-}" ] && [ "$*" != render ]; then load_images; fi
 tests/docker/kubernetes/k8s_test "$@" || die "the Kubernetes test failed; see the output above"
 report_success "the Kubernetes test passed"
