@@ -34,7 +34,7 @@ source tools/dev/previous_release.sh
 
 load_images() {
   local load image archive=$PWD/build/kubernetes-image.tar
-  (source tools/dev/commands/image.sh --previous) || exit
+  ./dev image --previous
   export VOW_IMAGE=vow:latest SHOP_IMAGE=vow-shop:latest
   export PREVIOUS_VOW_IMAGE=vow:$previous_version PREVIOUS_SHOP_IMAGE=vow-shop:$previous_version
 
