@@ -36,7 +36,7 @@ endfunction()
 # which runs their cases with the command `state_test txn`. LABELS:
 #
 #   slow     excluded from `./dev test --quick`
-#   full     heavy; run only by `./dev test --full` and `./dev nightly`
+#   full     heavy; run only by `./dev test --full` and `./dev verify`
 #   asan     also run with AddressSanitizer and UndefinedBehaviorSanitizer; for parsers, memory management and threads
 #   tsan     also run with ThreadSanitizer; for code with threads
 #

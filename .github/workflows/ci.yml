@@ -50,15 +50,15 @@ jobs:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 360
-    # The checks of ./dev nightly are grouped, because together they exceed the time limit of a job.
+    # The stages of ./dev verify run in parallel groups. The release workflow tests the release files.
     strategy:
       fail-fast: false
       matrix:
         include:
-          - {group: tests, checks: release heavy console clients libraries openapi tracing package}
-          - {group: chaos, checks: chaos agents frameworks languages messages snapshots disaster upgrade amplify patroni attacks}
-          - {group: builds, checks: asan tsan headers plain tidy newest arm64}
-          - {group: bench, checks: bench}
+          - {group: tests, stages: static tests sanitizers clients integrations}
+          - {group: chaos, stages: chaos}
+          - {group: reports, stages: reports}
+    continue-on-error: ${{ matrix.group == 'reports' }}
     container:
       image: debian:12
       options: --init --shm-size 4g --security-opt seccomp=unconfined
@@ -67,7 +67,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-          fetch-depth: 0 # The check `upgrade` builds the previous release.
+          fetch-depth: 0 # The tests of upgrades build the previous release.
       - uses: actions/cache@v4
         with:
           path: |
@@ -80,13 +80,25 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: ./dev nightly ${{ matrix.checks }}
-      - uses: actions/upload-artifact@v4
-        if: ${{ !cancelled() }}
+      - uses: ./.github/actions/verify
         with:
-          name: benchmarks
-          path: build/benchmarks.json
-          if-no-files-found: ignore
+          group: ${{ matrix.group }}
+          stages: ${{ matrix.stages }}
+
+  # Runs outside a container, because it uses Docker.
+  compose:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+          fetch-depth: 0
+      - uses: ./.github/actions/verify
+        with:
+          group: compose
+          stages: compose
 
   # The container image uses this release's libraries, which behave differently in places.
   debian13:

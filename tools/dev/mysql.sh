@@ -3,7 +3,8 @@
 # Debian stable has only MariaDB.
 #
 # The packages of Debian unstable are unpacked into build/mysql with all their libraries, and run through their own
-# dynamic loader. Nothing is installed on the system.
+# dynamic loader. Nothing is installed on the system. If the download fails, the tests that need the server are skipped,
+# unless VOW_REQUIRE_MYSQL is set.
 
 # shellcheck source=tools/dev/unpack.sh
 source tools/dev/unpack.sh
@@ -16,6 +17,8 @@ need_mysql() {
   if fetch_mysql build/mysql.new >"$log" 2>&1; then
     rm -rf build/mysql
     mv build/mysql.new build/mysql
+  elif [ -n "${VOW_REQUIRE_MYSQL:-}" ]; then
+    die "cannot download the MySQL server; apt's output is in $log"
   else
     info "the download failed, so the MySQL tests are skipped; apt's output is in $log"
   fi

@@ -54,7 +54,8 @@ packages_of() { # COMMAND
     bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;
     # Each check of these commands installs only its own tools.
-    lint | nightly | test_platforms) ;;
+    lint | test_platforms) ;;
+    verify) echo git python3 ;; # and the lists of its steps
     generate | lint_generated | lint_layering) echo python3 ;;
     format | lint_format) echo clang-format-19 ;;
     lint_shell) echo shellcheck ;;

@@ -1,4 +1,4 @@
-"""`./dev chaos report`: publishes the results of the nightly runs as the last section of a page, with a picture."""
+"""`./dev chaos report`: publishes the results of the verification's runs as the last section of a page, with a picture."""
 import collections
 import json
 import sys
@@ -15,7 +15,7 @@ PICTURE_LINK = "../pictures/chaos.svg"
 PICTURE = (PAGE.parent / PICTURE_LINK).resolve()
 HEADING = "\n## Results\n"
 
-# The runs of tools/dev/commands/nightly.sh, and the counts that only they have.
+# The runs of tools/dev/verify/stages.py, and the counts that only they have.
 RUNS = {
     "bank": "{failovers:,} database failovers",
     "agents": "{failovers:,} database failovers beneath two agents",
@@ -41,7 +41,7 @@ In `disaster` and `upgrade`, all three restart. The other columns show the sums 
 def load_results():
     paths = {name: RESULTS / f"{name}.json" for name in RUNS}
     if missing := [name for name, path in paths.items() if not path.exists()]:
-        sys.exit(f"{RESULTS} has no results of {', '.join(missing)}; run the chaos checks of `./dev nightly` first")
+        sys.exit(f"{RESULTS} has no results of {', '.join(missing)}; run `./dev verify --again chaos` first")
     return {name: json.loads(path.read_text()) for name, path in paths.items()}
 
 

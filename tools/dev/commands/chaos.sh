@@ -50,7 +50,7 @@
 #   upgrade     a rate of 30, a --max-pause of 3 for each replaced node, and no database failovers; lasts until its last step
 #   amplify     no SDKs or databases, and 2 callers at a rate of 40; no faults unless it is given --faults leader_kill
 #
-# `./dev chaos report` writes the results of the chaos checks of `./dev nightly` into docs/concepts/fault-testing.md.
+# `./dev chaos report` writes the results of `./dev verify chaos` into docs/concepts/fault-testing.md.
 #
 # VOW_BINARY, VOW_CPP_BANK and VOW_ASIO_BANK name binaries to use instead of building them. The last line is JSON with the
 # numbers of `operations`, `faults` and `violations`, and the statistics of the workload.

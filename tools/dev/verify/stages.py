@@ -1,0 +1,173 @@
+"""The stages of the verification. Steps of the same priority run in the order of this table."""
+from verify.step import Need, Priority, Step, stage
+
+
+def commands(*names):
+    return tuple(f"tools/dev/commands/{name}.sh" for name in names)
+
+
+def suite(name):
+    return f"tools/dev/suites/{name}.sh"
+
+
+def without(paths, *removed):
+    return tuple(path for path in paths if path not in removed)
+
+
+# No step tests these files.
+UNVERIFIED = ("tests/verification.txt*", ".github", ".devcontainer")
+
+# Groups of files that only some steps depend on. A step covers all other files.
+DOCUMENTATION = ("docs", "*.md", "mkdocs.yml", "Doxyfile", "tools/docs")
+LINTERS = (".ci", ".clang-format", ".clang-tidy", "tools/lint", "tests/lint/*_test", "tests/lint/CMakeLists.txt", *commands("lint"))
+OTHER_TOOLS = ("tools/dev/verify", *commands("bench", "cluster", "demo", "docs", "format", "generate", "mutate", "sim", "verify"))
+SUITES = ("tools/dev/suites", "tests/platforms", "tests/tracing", "tests/release", "tests/docker")
+CONTAINERS = ("docker", ".dockerignore")
+PACKAGING = ("tools/release", *commands("release"))
+OTHER_SDKS = tuple(f"participant-sdk/{language}" for language in ("go", "java", "python", "typescript"))
+CLIENT_TESTS = ("tests/clients", "tests/guide")
+CHAOS = ("tests/clients/chaos", *commands("chaos"))
+CPP_TESTS = ("bench", *(f"tests/{directory}" for directory in (
+    "agent", "api", "cli", "cluster", "common", "examples", "explore", "faults", "fuzz", "history", "node", "package", "raft",
+    "sdk", "server", "service", "sim", "state", "storage", "support", "testkit", "upgrade")))
+
+# A step that ignores these covers only the C++ product, the examples and the build. It names what else it reads.
+ALL_GROUPS = (UNVERIFIED + DOCUMENTATION + LINTERS + OTHER_TOOLS + SUITES + CONTAINERS + PACKAGING + OTHER_SDKS + CLIENT_TESTS
+              + CHAOS + CPP_TESTS)
+
+# Parts of those groups.
+CPP_SOURCES = ("*.h", "*.cc", "*CMakeLists.txt")
+CLIENT_FIXTURES = tuple(f"tests/clients/{name}" for name in (
+    "address.py", "agent.py", "processes.py", "replication.py", "run.py", "servers.py", "conformance"))
+
+CONDA = Need("command -v micromamba", "install micromamba")
+DEBIAN_12 = Need("grep -qx VERSION_CODENAME=bookworm /etc/os-release", "use Debian 12")
+DOCKER = Need("docker info", "start a Docker daemon that this user may reach")
+HISTORY = Need('source tools/dev/previous_release.sh && git cat-file -e "$previous_commit"', "run 'git fetch --unshallow'")
+KUBERNETES = Need('[ -n "$K8S_LOAD_IMAGE" ] && command -v helm && kubectl get --raw /readyz',
+                  "provide a cluster, kubectl, Helm and K8S_LOAD_IMAGE (./dev help test kubernetes)")
+
+IDLE, ALONE = Priority.IDLE, Priority.ALONE
+
+# The tests of the clients are divided so that each part keeps four parallel suites busy. The last part has all others.
+CORE_CLIENTS = r"conformance\.\w+_test\.|seata\.(modes|rejections)_test\."
+FEATURE_CLIENTS = r"(conformance|seata|messages|mixed)\."
+
+
+def clients(selected, *excluded):
+    exclusions = "".join(f"(?!{pattern})" for pattern in excluded)
+    return f"./dev test --clients --release --filter '^{exclusions}({selected})'"
+
+
+def chaos(name, minutes, arguments, **fields):
+    """Returns a run whose results `./dev chaos report` publishes."""
+    return Step(name, minutes, f"./dev chaos {arguments} --seed $SEED --results build/chaos/{name}.json", **fields)
+
+
+STEPS = [
+    *stage(
+        "static",
+        Step("lint", 2, "./dev lint format generated layering shell && ./dev docs", ignores=UNVERIFIED,
+             packages=("lint_format", "lint_shell", "docs", "python")),
+        Step("headers", 5, "./dev lint headers", ignores=ALL_GROUPS, reads=CPP_SOURCES + LINTERS, priority=IDLE,
+             packages=("lint_headers",)),
+        Step("tidy", 15, "./dev lint tidy", ignores=ALL_GROUPS, reads=CPP_SOURCES + LINTERS, priority=IDLE,
+             packages=("lint_tidy",)),
+        Step("plain", 12, "./dev build plain installed examples/all", ignores=ALL_GROUPS, reads=("tests/support",),
+             priority=IDLE, packages=("build",)),
+    ),
+    *stage(
+        "tests",
+        Step("build", 25, "./dev test --full --no-run", ignores=ALL_GROUPS, reads=CPP_TESTS),
+        # It includes the tests of the documentation and of the tools.
+        Step("suite", 9, "./dev test --release", ignores=UNVERIFIED),
+        Step("simulation", 2, "./dev test --simulation", ignores=ALL_GROUPS, reads=CPP_TESTS),
+        Step("heavy", 15, "./dev test --heavy", ignores=ALL_GROUPS, reads=(*CPP_TESTS, "docs/develop/cpp/linking.md"),
+             priority=ALONE),
+        packages=("test",),
+    ),
+    *stage(
+        "sanitizers",
+        Step("build-asan", 22, "./dev test --asan --no-run && ./dev build asan fuzzer", priority=IDLE),
+        Step("build-tsan", 7, "./dev test --tsan --no-run", priority=IDLE),
+        Step("asan", 10, "./dev test --asan", priority=ALONE),
+        Step("tsan", 2, "./dev test --tsan", priority=ALONE),
+        Step("fuzz", 5, "./dev fuzz --seconds 30 --seed $SEED", priority=ALONE),
+        ignores=ALL_GROUPS, reads=CPP_TESTS, packages=("test", "sanitizers"),
+    ),
+    *stage(
+        "clients",
+        Step("core", 25, clients(CORE_CLIENTS), ignores=DOCUMENTATION),
+        Step("features", 25, clients(FEATURE_CLIENTS, CORE_CLIENTS), ignores=DOCUMENTATION),
+        Step("sdks", 15, clients(".", FEATURE_CLIENTS), reads=("bench/java", *CHAOS)),
+        ignores=without(ALL_GROUPS, *OTHER_SDKS, *CLIENT_TESTS, *DOCUMENTATION), needs=(CONDA,),
+        packages=("test", "java", "go", "python", "schema_change"),
+    ),
+    *stage(
+        "integrations",
+        Step("console", 3, "./dev test console --release", packages=("test_console",),
+             reads=(suite("console"), "tests/api/console", "tests/support", *CLIENT_FIXTURES)),
+        Step("openapi", 3, "./dev test openapi --release --seed $SEED", packages=("test_openapi", "python"),
+             reads=(suite("openapi"), "tests/api/openapi", "docs/reference/openapi.json")),
+        Step("package", 5, "./dev test package", needs=(CONDA,), packages=("test_package",),
+             reads=(suite("package"), "tests/package", "docs/develop/cpp/linking.md")),
+        Step("tracing", 6, "./dev test tracing", needs=(CONDA,), packages=("test_tracing", "install", "go"),
+             reads=(suite("tracing"), "tests/tracing", *CLIENT_FIXTURES)),
+        Step("arm64", 12, "./dev test platforms arm64", priority=IDLE, packages=("platform_arm64",),
+             reads=(suite("platforms"), "tests/platforms", *CLIENT_FIXTURES)),
+        ignores=ALL_GROUPS,
+    ),
+    *stage(
+        "chaos",
+        chaos("bank", 26, "bank --short-retentions --seconds 1500"),
+        chaos("agents", 21, "bank --agents --short-retentions --seconds 1200"),
+        chaos("frameworks", 16, "frameworks --short-retentions --commits 10000 --kills 100 --max-pause 25 --seconds 900"),
+        chaos("languages", 20, "languages --short-retentions --commits 5000 --injections 100 --rate 20 --max-pause 25 --seconds 900"),
+        chaos("messages", 16, "messages --short-retentions --commits 2500 --injections 100 --seconds 900"),
+        chaos("snapshots", 13, "snapshots --short-retentions --snapshots 2000 --seconds 720"),
+        chaos("disaster", 13, "disaster --short-retentions --injections 24 --seconds 720"),
+        chaos("upgrade", 20, "upgrade", needs=(HISTORY,)),
+        chaos("amplify", 16, "amplify --faults leader_kill --seconds 900"),
+        chaos("patroni", 13, "bank --short-retentions --databases patroni --failovers 12 --rate 20 --seconds 720"),
+        *(Step(f"attacks-{name}", 3, f"./dev chaos amplify --attacks {name} --seed $SEED")
+          for name in ("plaintext", "tls", "handshakes", "tenant")),
+        ignores=without(ALL_GROUPS, *OTHER_SDKS, *CHAOS, "tests/clients"), needs=(CONDA,), priority=ALONE,
+        packages=("chaos", "chaos_frameworks", "chaos_patroni", "chaos_snapshots", "java", "go", "python"),
+    ),
+    *stage(
+        "compose",
+        Step("images", 36, "./dev image --previous"),
+        Step("stack", 21, "./dev test compose", packages=("test_compose",),
+             reads=(suite("compose"), "tests/docker", "docs/operate/containers.md", "docs/operate/runbooks/upgrade.md")),
+        ignores=without(ALL_GROUPS, *CONTAINERS), needs=(DOCKER, HISTORY),
+    ),
+    *stage(
+        "kubernetes",
+        Step("upgrades", 12, "./dev test kubernetes render templates upgrade"),
+        Step("operations", 14, "./dev test kubernetes grants scale join flood --flood-time 120", reads=CPP_TESTS + PACKAGING),
+        Step("disasters", 14, "./dev test kubernetes restore partition lose-volumes"),
+        ignores=ALL_GROUPS, reads=(suite("kubernetes"), "tests/docker", "docs/operate/runbooks", *CONTAINERS),
+        needs=(DOCKER, HISTORY, KUBERNETES), packages=("test_kubernetes", "build"),
+    ),
+    *stage(
+        "release",
+        # The build and the test are one step, because build/dist may have the files of another commit.
+        Step("files", 20, "./dev release && ./dev test release-files"),
+        ignores=without(ALL_GROUPS, *OTHER_SDKS, *CONTAINERS, *PACKAGING),
+        reads=(suite("release-files"), "tests/release", "tests/guide", "docs/get-started", "CHANGELOG.md",
+               "participant-sdk/*/README.md", *CLIENT_FIXTURES),
+        needs=(DOCKER, DEBIAN_12, CONDA), packages=("release_archive", "release_debian12", "java", "python"),
+    ),
+    # The first two depend on what others have published, and the benchmarks on the machine. The last concerns only
+    # developers who compile the tests without unity units.
+    *stage(
+        "reports",
+        Step("libraries", 20, "./dev test libraries", needs=(CONDA,), packages=("test", "go", "python")),
+        Step("newest", 15, "./dev test platforms newest", needs=(CONDA,), packages=("platform_newest",)),
+        Step("benchmarks", 60, "./dev bench --json build/benchmarks.json", priority=ALONE,
+             packages=("bench", "bench_compare", "bench_locks", "java", "go", "python")),
+        Step("plain-tests", 35, "./dev build plain all {bench,tests/{sim,explore,api/console,clients/conformance}}/all",
+             priority=IDLE, packages=("build",)),
+        ignores=UNVERIFIED, is_report=True,
+    ),
+]
