@@ -12,16 +12,24 @@ nodes_run() { # VERSION
   for node in coordinator-{1,2,3}; do reports "$1" compose exec -T "$node" vow version || return; done
 }
 
+# Returns whether the samples of a metric that were scraped after the last runbook add up to 1.
+#
+# The runbook replaces the agent, and then restarts Prometheus. Prometheus ends a series only when it sees the target fail
+# or disappear, so a restart before that leaves the old agent's last value visible, by default for five minutes. A plain sum
+# would be 1 before the new agent has been scraped, and 2 afterwards.
+has_one_since_runbook() { query_equals "sum($1 and timestamp($1) > $runbook_end)" 1; } # SELECTOR
+
 replace_release() { # TREE IMAGE VERSION NAME_OF_THE_AGENT
   local before
   switch_to "$1" "$2"
   services=("${services[@]:0:8}" "$4" couriers orders prometheus)
   runbook Compose docs/operate/runbooks/upgrade.md
+  runbook_end=$(date +%s.%N)
 
   before=$(placed)
   check "all nodes run $3" nodes_run "$3"
   check "orders are placed on $3" within 30 has_placed $((before + 50))
-  check "Prometheus sees one active relay on $3" within 60 query_equals 'sum(vow_relay_active{cluster="vow"})' 1
+  check "Prometheus sees one active relay on $3" within 60 has_one_since_runbook 'vow_relay_active{cluster="vow"}'
 }
 
 test_upgrade() {
@@ -43,7 +51,7 @@ test_upgrade() {
   replace_release "$previous_tree" "vow:$previous_version" "$previous_version" relay
   replace_release . vow "$version" agent
   check "the upgrade is finalized" reports "cannot be undone" cli cluster finalize --reason test
-  check "the agent serves payments" within 30 query_equals 'sum(vow_agent_serving{resource="payments-db"})' 1
+  check "the agent serves payments" within 30 has_one_since_runbook 'vow_agent_serving{resource="payments-db"}'
 
   unset SHOP_IMAGE
   check "the services are deployed with the new SDK" compose up -d --wait "${services[@]}"
