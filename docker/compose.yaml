@@ -343,6 +343,8 @@ services:
       - --config.file=/etc/prometheus/prometheus.yml
       - --storage.tsdb.path=/prometheus
       - --storage.tsdb.retention.time=${METRICS_RETENTION:-15d}
+      # A series that ends while Prometheus restarts keeps its last value for this long. The default is five minutes.
+      - --query.lookback-delta=30s
     volumes: ["./prometheus:/etc/prometheus:ro", "prometheus:/prometheus", "prometheus-tls:/etc/vow/tls:ro"]
     depends_on: *once-certified
     ports: ["127.0.0.1:${PROMETHEUS_PORT:-9090}:9090"]

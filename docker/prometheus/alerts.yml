@@ -6,9 +6,10 @@ groups:
   - name: vow
     rules:
       - alert: VowNoLeader
-        # `up` covers a cluster whose nodes are all down, and absent() the case that no node is scraped.
+        # `up` covers a cluster whose nodes are all down, and absent() the case that no node is scraped. If the leader stops
+        # while Prometheus restarts, its last sample stays visible for five minutes, hence `unless`.
         expr: >-
-          sum by (cluster) (vow_is_leader or 0 * up{job="vow"}) == 0
+          sum by (cluster) ((vow_is_leader unless up == 0) or 0 * up{job="vow"}) == 0
           or (absent(vow_is_leader) unless on () up{job="vow"})
         for: 30s
         labels: {severity: critical}

@@ -232,6 +232,16 @@ tests:
               description: A majority of nodes must be up and connected. Prepared branches stay prepared until then.
               runbook: docs/operate/alerts.md#vownoleader
 
+  - name: the leader stops while Prometheus restarts, so its series get no staleness markers
+    interval: 15s
+    input_series:
+      - {series: 'up{job="vow",instance="a"}', values: "1 1 0x20"}
+      - {series: 'vow_is_leader{job="vow",instance="a"}', values: "1 1"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 75s
+        exp_samples: [{labels: '{alertname="VowNoLeader"}', value: 1}]
+
   - name: the leader's disk hangs
     interval: 15s
     input_series:
