@@ -16,12 +16,18 @@ need_previous_sources() {
   echo "$previous_commit" >"$previous_tree/commit"
 }
 
-# Builds its binary and its conformance programs. The one in Python runs from the sources.
-need_previous_programs() {
+need_previous_cpp_programs() {
   need_previous_sources
   info "building release $previous_version"
-  (cd "$previous_tree" && mkdir -p build/clients && VOW_WERROR=OFF build release vow conformance_bank && build_go_program) ||
+  (cd "$previous_tree" && VOW_WERROR=OFF build release vow conformance_bank) ||
     die "cannot build release $previous_version; see the errors above"
+}
+
+# Builds its binary and its conformance programs. The one in Python runs from the sources.
+need_previous_programs() {
+  need_previous_cpp_programs
+  (cd "$previous_tree" && mkdir -p build/clients && build_go_program) ||
+    die "cannot build the Go program of release $previous_version; see the errors above"
 }
 
 # Builds its images, unless Docker has them.

@@ -61,7 +61,7 @@ def clients(selected, *excluded):
 
 def chaos(name, minutes, arguments, **fields):
     """Returns a run whose results `./dev chaos report` publishes."""
-    return Step(name, minutes, f"./dev chaos {arguments} --seed $SEED --results build/chaos/{name}.json", **fields)
+    return Step(name, minutes, f"./dev chaos {arguments} --seed $SEED --results build/chaos/{name}.json", priority=ALONE, **fields)
 
 
 STEPS = [
@@ -119,6 +119,7 @@ STEPS = [
     ),
     *stage(
         "chaos",
+        Step("build-previous", 12, "./dev build previous", needs=(HISTORY,), priority=IDLE),
         chaos("bank", 26, "bank --short-retentions --seconds 1500"),
         chaos("agents", 21, "bank --agents --short-retentions --seconds 1200"),
         chaos("frameworks", 16, "frameworks --short-retentions --commits 10000 --kills 100 --max-pause 25 --seconds 900"),
@@ -126,12 +127,12 @@ STEPS = [
         chaos("messages", 16, "messages --short-retentions --commits 2500 --injections 100 --seconds 900"),
         chaos("snapshots", 13, "snapshots --short-retentions --snapshots 2000 --seconds 720"),
         chaos("disaster", 13, "disaster --short-retentions --injections 24 --seconds 720"),
-        chaos("upgrade", 20, "upgrade", needs=(HISTORY,)),
+        chaos("upgrade", 8, "upgrade", needs=(HISTORY,)),
         chaos("amplify", 16, "amplify --faults leader_kill --seconds 900"),
         chaos("patroni", 13, "bank --short-retentions --databases patroni --failovers 12 --rate 20 --seconds 720"),
-        *(Step(f"attacks-{name}", 3, f"./dev chaos amplify --attacks {name} --seed $SEED")
+        *(Step(f"attacks-{name}", 3, f"./dev chaos amplify --attacks {name} --seed $SEED", priority=ALONE)
           for name in ("plaintext", "tls", "handshakes", "tenant")),
-        ignores=without(ALL_GROUPS, *OTHER_SDKS, *CHAOS, "tests/clients"), needs=(CONDA,), priority=ALONE,
+        ignores=without(ALL_GROUPS, *OTHER_SDKS, *CHAOS, "tests/clients"), needs=(CONDA,),
         packages=("chaos", "chaos_frameworks", "chaos_patroni", "chaos_snapshots", "java", "go", "python"),
     ),
     *stage(
