@@ -37,8 +37,7 @@ ALL_GROUPS = (UNVERIFIED + DOCUMENTATION + LINTERS + OTHER_TOOLS + SUITES + CONT
 
 # Parts of those groups.
 CPP_SOURCES = ("*.h", "*.cc", "*CMakeLists.txt")
-CLIENT_FIXTURES = tuple(f"tests/clients/{name}" for name in (
-    "address.py", "agent.py", "processes.py", "replication.py", "run.py", "servers.py", "conformance"))
+CLIENT_FIXTURES = "tests/clients/*.py"
 
 CONDA = Need("command -v micromamba", "install micromamba")
 DEBIAN_12 = Need("grep -qx VERSION_CODENAME=bookworm /etc/os-release", "use Debian 12")
@@ -106,15 +105,15 @@ STEPS = [
     *stage(
         "integrations",
         Step("console", 3, "./dev test console --release", packages=("test_console",),
-             reads=(suite("console"), "tests/api/console", "tests/support", *CLIENT_FIXTURES)),
+             reads=(suite("console"), "tests/api/console", "tests/support", CLIENT_FIXTURES)),
         Step("openapi", 3, "./dev test openapi --release --seed $SEED", packages=("test_openapi", "python"),
              reads=(suite("openapi"), "tests/api/openapi", "docs/reference/openapi.json")),
         Step("package", 5, "./dev test package", needs=(CONDA,), packages=("test_package",),
              reads=(suite("package"), "tests/package", "docs/develop/cpp/linking.md")),
         Step("tracing", 6, "./dev test tracing", needs=(CONDA,), packages=("test_tracing", "install", "go"),
-             reads=(suite("tracing"), "tests/tracing", *CLIENT_FIXTURES)),
+             reads=(suite("tracing"), "tests/tracing", CLIENT_FIXTURES)),
         Step("arm64", 12, "./dev test platforms arm64", priority=IDLE, packages=("platform_arm64",),
-             reads=(suite("platforms"), "tests/platforms", *CLIENT_FIXTURES)),
+             reads=(suite("platforms"), "tests/platforms", CLIENT_FIXTURES)),
         ignores=ALL_GROUPS,
     ),
     *stage(
@@ -156,7 +155,7 @@ STEPS = [
         Step("files", 20, "./dev release && ./dev test release-files"),
         ignores=without(ALL_GROUPS, *OTHER_SDKS, *CONTAINERS, *PACKAGING),
         reads=(suite("release-files"), "tests/release", "tests/guide", "docs/get-started", "CHANGELOG.md",
-               "participant-sdk/*/README.md", *CLIENT_FIXTURES),
+               "participant-sdk/*/README.md", CLIENT_FIXTURES),
         needs=(DOCKER, DEBIAN_12, CONDA), packages=("release_archive", "release_debian12", "java", "python"),
     ),
     # The first two depend on what others have published, and the benchmarks on the machine. The last concerns only

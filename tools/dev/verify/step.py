@@ -1,7 +1,6 @@
 """The types in which stages.py describes the verification."""
 import dataclasses
 import enum
-import fnmatch
 import functools
 import re
 import subprocess
@@ -34,7 +33,8 @@ class Step:
     """The unit that is run and recorded.
 
     A step covers every file, except those that match `ignores` and not `reads`. So a new directory invalidates the step
-    until the table says otherwise. A pattern names a file or a directory, and its `*` also matches slashes.
+    until the table says otherwise. A pattern names a file or a directory, and `*` stands for any part of a name. A pattern
+    that starts with `*` applies in every directory.
     """
 
     name: str
@@ -74,4 +74,8 @@ def matches(patterns, path):
 
 @functools.cache
 def expression_of(patterns):
-    return re.compile("|".join(fnmatch.translate(pattern + suffix) for pattern in patterns for suffix in ("", "/*")))
+    def translate(pattern):
+        directories = "(.*/)?" if pattern.startswith("*") else ""
+        return directories + re.escape(pattern).replace(r"\*", "[^/]*") + "(/|$)"
+
+    return re.compile("|".join(map(translate, patterns)))
