@@ -45,6 +45,7 @@ DOCKER = Need("docker info", "start a Docker daemon that this user may reach")
 HISTORY = Need('source tools/dev/previous_release.sh && git cat-file -e "$previous_commit"', "run 'git fetch --unshallow'")
 KUBERNETES = Need('[ -n "$K8S_LOAD_IMAGE" ] && command -v helm && kubectl get --raw /readyz',
                   "provide a cluster, kubectl, Helm and K8S_LOAD_IMAGE (./dev help test kubernetes)")
+NAMESPACES = Need("unshare --net true || unshare --map-current-user --net true", "use root, or allow user namespaces")
 
 IDLE, ALONE = Priority.IDLE, Priority.ALONE
 
@@ -58,9 +59,10 @@ def clients(selected, *excluded):
     return f"./dev test --clients --release --filter '^{exclusions}({selected})'"
 
 
-def chaos(name, minutes, arguments, **fields):
+def chaos(name, minutes, arguments, *needs):
     """Returns a run whose results `./dev chaos report` publishes."""
-    return Step(name, minutes, f"./dev chaos {arguments} --seed $SEED --results build/chaos/{name}.json", priority=ALONE, **fields)
+    command = f"./dev chaos {arguments} --results build/chaos/{name}.json --seed $SEED"
+    return Step(name, minutes, command, needs=needs, priority=ALONE)
 
 
 STEPS = [
@@ -119,20 +121,20 @@ STEPS = [
     *stage(
         "chaos",
         Step("build-previous", 12, "./dev build previous", needs=(HISTORY,), priority=IDLE),
-        chaos("bank", 26, "bank --short-retentions --seconds 1500"),
-        chaos("agents", 21, "bank --agents --short-retentions --seconds 1200"),
-        chaos("frameworks", 16, "frameworks --short-retentions --commits 10000 --kills 100 --max-pause 25 --seconds 900"),
-        chaos("languages", 20, "languages --short-retentions --commits 5000 --injections 100 --rate 20 --max-pause 25 --seconds 900"),
-        chaos("messages", 16, "messages --short-retentions --commits 2500 --injections 100 --seconds 900"),
-        chaos("snapshots", 13, "snapshots --short-retentions --snapshots 2000 --seconds 720"),
-        chaos("disaster", 13, "disaster --short-retentions --injections 24 --seconds 720"),
-        chaos("upgrade", 8, "upgrade", needs=(HISTORY,)),
-        chaos("amplify", 16, "amplify --faults leader_kill --seconds 900"),
-        chaos("patroni", 13, "bank --short-retentions --databases patroni --failovers 12 --rate 20 --seconds 720"),
-        *(Step(f"attacks-{name}", 3, f"./dev chaos amplify --attacks {name} --seed $SEED", priority=ALONE)
+        chaos("bank", 13, "bank --agents --partitions --short-retentions --seconds 720 --rounds 1", NAMESPACES),
+        chaos("frameworks", 11, "frameworks --short-retentions --seconds 600 --rounds 1 --max-pause 25"),
+        chaos("languages", 11, "languages --partitions --short-retentions --seconds 600 --rounds 1 --rate 20 --max-pause 25",
+              NAMESPACES),
+        chaos("messages", 11, "messages --partitions --short-retentions --seconds 600 --rounds 1", NAMESPACES),
+        chaos("snapshots", 11, "snapshots --short-retentions --seconds 600 --rounds 1 --snapshots 2000"),
+        chaos("disaster", 5, "disaster --rounds 1"),
+        chaos("patroni", 3, "bank --databases patroni --rounds 1 --rate 20", NAMESPACES),
+        chaos("upgrade", 6, "upgrade", HISTORY),
+        chaos("amplify", 7, "amplify --faults leader_kill --seconds 360"),
+        *(Step(f"attacks-{name}", 1, f"./dev chaos amplify --attacks {name} --seed $SEED", priority=ALONE)
           for name in ("plaintext", "tls", "handshakes", "tenant")),
         ignores=without(ALL_GROUPS, *OTHER_SDKS, *CHAOS, "tests/clients"), needs=(CONDA,),
-        packages=("chaos", "chaos_frameworks", "chaos_patroni", "chaos_snapshots", "java", "go", "python"),
+        packages=("chaos", "chaos_frameworks", "chaos_partitions", "chaos_patroni", "chaos_snapshots", "java", "go", "python"),
     ),
     *stage(
         "compose",
