@@ -27,13 +27,14 @@ PACKAGING = ("tools/release", *commands("release"))
 OTHER_SDKS = tuple(f"participant-sdk/{language}" for language in ("go", "java", "python", "typescript"))
 CLIENT_TESTS = ("tests/clients", "tests/guide")
 CHAOS = ("tests/clients/chaos", *commands("chaos"))
+UPSTREAM = ("tests/clients/upstream",)
 CPP_TESTS = ("bench", *(f"tests/{directory}" for directory in (
     "agent", "api", "cli", "cluster", "common", "examples", "explore", "faults", "fuzz", "history", "node", "package", "raft",
     "sdk", "server", "service", "sim", "state", "storage", "support", "testkit", "upgrade")))
 
 # A step that ignores these covers only the C++ product, the examples and the build. It names what else it reads.
 ALL_GROUPS = (UNVERIFIED + DOCUMENTATION + LINTERS + OTHER_TOOLS + SUITES + CONTAINERS + PACKAGING + OTHER_SDKS + CLIENT_TESTS
-              + CHAOS + CPP_TESTS)
+              + CHAOS + UPSTREAM + CPP_TESTS)
 
 # Parts of those groups.
 CPP_SOURCES = ("*.h", "*.cc", "*CMakeLists.txt")
@@ -49,9 +50,10 @@ NAMESPACES = Need("unshare --net true || unshare --map-current-user --net true",
 
 IDLE, ALONE = Priority.IDLE, Priority.ALONE
 
-# The tests of the clients are divided so that each part keeps four parallel suites busy. The last part has all others.
+# The tests of the clients are divided so that each part keeps four parallel suites busy. The step `sdks` has all others.
 CORE_CLIENTS = r"conformance\.\w+_test\.|seata\.(modes|rejections)_test\."
 FEATURE_CLIENTS = r"(conformance|seata|messages|mixed)\."
+UPSTREAM_CLIENTS = r"upstream\."
 
 
 def clients(selected, *excluded):
@@ -100,7 +102,8 @@ STEPS = [
         "clients",
         Step("core", 25, clients(CORE_CLIENTS), ignores=DOCUMENTATION),
         Step("features", 25, clients(FEATURE_CLIENTS, CORE_CLIENTS), ignores=DOCUMENTATION),
-        Step("sdks", 15, clients(".", FEATURE_CLIENTS), reads=("bench/java", *CHAOS)),
+        Step("sdks", 15, clients(".", FEATURE_CLIENTS, UPSTREAM_CLIENTS), reads=("bench/java", *CHAOS)),
+        Step("upstream", 25, clients(UPSTREAM_CLIENTS), ignores=DOCUMENTATION, reads=UPSTREAM),
         ignores=without(ALL_GROUPS, *OTHER_SDKS, *CLIENT_TESTS, *DOCUMENTATION), needs=(CONDA,),
         packages=("test", "java", "go", "python", "schema_change"),
     ),
