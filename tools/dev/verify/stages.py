@@ -30,7 +30,7 @@ CHAOS = ("tests/clients/chaos", *commands("chaos"))
 UPSTREAM = ("tests/clients/upstream",)
 CPP_TESTS = ("bench", *(f"tests/{directory}" for directory in (
     "agent", "api", "cli", "cluster", "common", "examples", "explore", "faults", "fuzz", "history", "node", "package", "raft",
-    "sdk", "server", "service", "sim", "state", "storage", "support", "testkit", "upgrade")))
+    "relay", "sdk", "server", "service", "sim", "state", "storage", "support", "testkit", "upgrade")))
 
 # A step that ignores these covers only the C++ product, the examples and the build. It names what else it reads.
 ALL_GROUPS = (UNVERIFIED + DOCUMENTATION + LINTERS + OTHER_TOOLS + SUITES + CONTAINERS + PACKAGING + OTHER_SDKS + CLIENT_TESTS
