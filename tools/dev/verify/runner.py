@@ -5,7 +5,7 @@ them: a user could edit a source, let the step compile it, and undo the edit bef
 its files equal the commit, and its pass counts only if none of them has been written since.
 
 The runner may be killed at any time. If it recorded a step only at the end, then a seed that hangs would be forgotten, and
-the next run would pass with another one. So the seed is on record before the step starts.
+the next run would pass with another one. So the seed is recorded before the step starts.
 """
 import dataclasses
 import datetime
@@ -130,7 +130,7 @@ class Runner:
 
 
 def starting_entry(step, commit):
-    """Returns the entry that stays on record if the step's run never ends."""
+    """Returns the entry that stays in the record if the step's run never ends."""
     digest = commit.digest(step)
     result, failures = Result.UNFINISHED, 0
     seed = random.randrange(1, 1 << 31) if step.is_seeded else None
