@@ -1,8 +1,10 @@
 """The growth checker must report a leak, and nothing that only looks like one."""
+import bisect
 import random
 import unittest
 
 from chaos.growth import MIB, MIN_SECONDS, find_growth
+from chaos.pace import Pace
 from chaos.sampler import INTERVAL_SECONDS
 
 SECONDS = 900
@@ -79,6 +81,27 @@ class Growing(unittest.TestCase):
 
     def test_pruning_that_stops_halfway(self):
         self.assert_grows(check(lambda time: 20 * min(time, 120) + 20 * max(0, time - SECONDS / 2)))
+
+
+class ChangingRate(unittest.TestCase):
+    """The machine becomes faster halfway, as when another program ends. Each commit adds a row."""
+
+    def check_table(self, speedup, retention):
+        pace, commits, now = Pace(SECONDS / 2), [], 0
+        while now < SECONDS:
+            now = max(now, pace.next_start) + 0.1 / (speedup if now > SECONDS / 2 else 1)
+            if now % 40 < 25:  # The rest is an outage.
+                commits.append(now)
+                pace.count_commit(now)
+        return check(lambda time: bisect.bisect(commits, time) - bisect.bisect(commits, time - retention))
+
+    def test_table_that_is_pruned(self):
+        for speedup in (1, 2, 10):
+            self.assertEqual(self.check_table(speedup, retention=120), [], speedup)
+
+    def test_table_that_is_never_pruned(self):
+        for speedup in (1, 2, 10):
+            self.assertEqual(len(self.check_table(speedup, retention=SECONDS)), 1, speedup)
 
 
 class Inconclusive(unittest.TestCase):

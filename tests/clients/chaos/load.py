@@ -1,8 +1,10 @@
 """The callers, which run the operations of a workload and record them."""
 import collections
+import math
 import random
 import threading
 
+from chaos.pace import Pace
 from processes import wait_until
 
 # After this time, a caller starts its next operation anyway, so that requests keep arriving during an outage.
@@ -15,6 +17,7 @@ class Load:
     def __init__(self, workload, history, options):
         self._workload, self._history = workload, history
         self._interval = options.callers / options.rate  # between the operations of one caller
+        self._pace = Pace(options.seconds / 2 if options.short_retentions else math.inf)
         self._is_over = threading.Event()
         self._lock = threading.Lock()
         self._running = collections.Counter()  # by service
@@ -45,7 +48,7 @@ class Load:
 
             if operation.outcome != "committed":
                 self._is_over.wait(0.03)  # A dead service fails immediately.
-            self._is_over.wait(next_start - self._history.now())
+            self._is_over.wait(max(next_start, self._pace.next_start) - self._history.now())
 
     def _admit(self, operation):
         with self._lock:
@@ -66,3 +69,5 @@ class Load:
             operation.end = self._history.now()
             self._history.operations.append(operation)
             self._running.subtract(operation.services)
+            if operation.outcome == "committed":
+                self._pace.count_commit(operation.end)
