@@ -15,7 +15,7 @@ import re
 import time
 
 from chaos.amplify import definitions
-from chaos.amplify.connections import HttpConnection, ThriftConnection, outcome_of
+from chaos.amplify.connections import MAX_CALLS_IN_FLIGHT, HttpConnection, ThriftConnection, outcome_of
 from chaos.amplify.encoding import json_size, render, to_json
 from chaos.amplify.participants import serve_commands, step_result
 from chaos.amplify.requests import Context, Requests, Xids, holds_definition, reachable_fields
@@ -356,18 +356,6 @@ class Batch:
         if self._control:
             await self._control.call("open_lease", process="barrier", ttl_ms=100)
 
-    async def _try_to_catch_up(self, connections):
-        """Returns false if the node seems to have paused a connection, whose calls may wait for an hour."""
-        catching_up = asyncio.create_task(self._catch_up(*connections))
-        while not catching_up.done():
-            await asyncio.wait([catching_up], timeout=1)
-            if not catching_up.done() and any(connection.may_be_paused() for connection in connections):
-                catching_up.cancel()
-                return False
-
-        await catching_up  # raises its exception
-        return True
-
     def _remember_lease(self, future):
         if not future.cancelled() and "lease" in future.result():
             self.leases.append(int(future.result()["lease"]))
@@ -399,6 +387,23 @@ class Batch:
         burst = route.connections if is_http else chooser.choice((16, 256, 1024))
 
         sent, total_bytes = [], 0
+
+        def send_burst(carriers):
+            """Sends one request over each of the carriers, up to a size. Returns the futures of the responses."""
+            nonlocal total_bytes
+            responses, max_bytes = [], total_bytes + len(connections) * BURST_BYTES
+            for connection, context in zip(carriers, contexts):
+                size, response = flood.send(connection, context)
+                responses.append(response)
+                sent.append((context, response))
+                total_bytes += size
+                if total_bytes >= max_bytes:
+                    break
+            return responses
+
+        # A call may wait for an hour, and the node stops reading from a connection on which too many do. The barrier
+        # after a burst would then never be read, so a burst that has one uses only the room of its connections.
+        has_barriers = route.is_reading and not is_http
         connections = await self._open(flood, route)
         async for _ in self._while_heap_grows():
             if not connections or any(connection.is_closed() for connection in connections):
@@ -407,24 +412,25 @@ class Batch:
                 burst = 1 if is_http else burst
                 continue
 
-            responses, burst_bytes = [], 0
-            for context, connection in zip(itertools.islice(contexts, burst), itertools.cycle(connections)):
-                size, response = flood.send(connection, context)
-                responses.append(response)
-                sent.append((context, response))
-                burst_bytes += size
-                if burst_bytes >= len(connections) * BURST_BYTES:
-                    break
+            carriers = [connection for turn in range(burst) for connection in connections
+                        if not has_barriers or turn < connection.room()]
+            if not carriers:  # The node may only be slow, so the flood continues when calls have finished.
+                await asyncio.sleep(0.02)
+                continue
 
-            total_bytes += burst_bytes
+            responses = send_burst(carriers[:burst])
             if not responses or len(sent) >= MAX_REQUESTS:
                 break
-            if is_http or not route.is_reading:
+            if has_barriers:
+                await self._catch_up(*connections)
+            else:
                 await asyncio.wait(responses, timeout=0.1)
-            elif not await self._try_to_catch_up(connections):
-                break
             if len(sent) >= MAX_FUTILE_REQUESTS and all(is_futile(response) for _, response in sent):
                 break
+
+        # No barrier follows any more, so a full connection can now be driven beyond the node's limit.
+        if has_barriers:
+            send_burst([connection for connection in connections if connection.room() <= 0] * MAX_CALLS_IN_FLIGHT)
 
         if flood.call.response_type == "Lease":
             for _, response in sent:

@@ -85,8 +85,9 @@ class Connection:
     def is_closed(self):
         return self._receiver.done() or self._writer.is_closing()
 
-    def may_be_paused(self):
-        return len(self._pending) > MAX_CALLS_IN_FLIGHT // 2 and not self.is_closed()
+    def room(self):
+        """Returns how many more calls may wait indefinitely without keeping the node from reading this connection."""
+        return MAX_CALLS_IN_FLIGHT // 2 - len(self._pending)
 
     def close(self):
         self._writer.transport.abort()
