@@ -124,6 +124,14 @@ class Process:
         fields = Path(f"/proc/{self._child.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
+    def core_waits(self):
+        """Returns the seconds for which each thread has been ready to run without having a core, by its ID."""
+        waits = {}
+        for thread in os.scandir(f"/proc/{self._child.pid}/task"):
+            with contextlib.suppress(OSError):  # The thread has ended.
+                waits[thread.name] = int(Path(thread, "schedstat").read_text().split()[1]) / 1e9
+        return waits
+
     def resident_bytes(self):
         """Includes the children, such as the workers of a server. Raises OSError if the process has exited."""
         pids = (self._child.pid, *self.children())

@@ -2,7 +2,6 @@
 import asyncio
 import contextlib
 import itertools
-import math
 import statistics
 import threading
 import time
@@ -173,11 +172,11 @@ def bystander(system, history, options):
             yield f"at {operation.start:.1f} s: {operation.error}"
 
 
-def latency_percentiles(history, start=0, end=math.inf):
-    """Returns the percentiles of the commits that began in a period, or nothing if there were fewer than two."""
+def latency_percentiles(history, start=0):
+    """Returns the percentiles of the commits that began after a time, or nothing if there were fewer than two."""
     latencies = [1000 * (operation.end - operation.start) for operation in history.operations
                  if operation.kind == "ordinary" and operation.outcome == "committed"
-                 and start <= operation.start < end]
+                 and start <= operation.start]
     if len(latencies) < 2:
         return {}
 

@@ -25,7 +25,8 @@ class Parties:
 
         directory = sandbox.directory()
         output_of("thrift", "--gen", "xml", "-out", directory, ROOT / "thrift/client.thrift")
-        self.bystander = Bystander(cluster, load_interface(directory), hold_limit_ms)
+        self.interface = load_interface(directory)
+        self.bystander = Bystander(cluster, self.interface, hold_limit_ms)
         sandbox.callback(self.bystander.stop)
 
         spawner = multiprocessing.get_context("spawn")
