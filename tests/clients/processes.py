@@ -71,6 +71,10 @@ class Process:
                                            stderr=output, cwd=self._directory, env=self._environment,
                                            start_new_session=True).result()
 
+    @property
+    def pid(self):
+        return self._child.pid
+
     def signal(self, number):
         self._child.send_signal(number)
 

@@ -14,6 +14,7 @@ from pathlib import Path
 from processes import BUILD, ROOT, Process, free_port, wait_until
 
 VOW = os.environ.get("VOW_BINARY", ROOT / "build/dev/cli/vow")
+LOOPBACK = "127.0.0.1"
 
 # The database users with exactly the documented privileges: of a service, of `vow recover`, and of `vow dump`.
 SERVICE, RECOVERY, DUMPER = "service", "recovery", "dumper"
@@ -54,10 +55,16 @@ def output_of(*command, exit_codes=(0,)):
     return result.stdout
 
 
-def request(port, method, path, body=None, headers=(), timeout=120, tls=None):
-    """Sends an HTTP request over loopback, and returns the response and its body. Raises OSError if none arrives."""
-    connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=timeout, context=tls) if tls else
-                  http.client.HTTPConnection("127.0.0.1", port, timeout=timeout))
+def http_connection(host, port, tls, timeout):
+    """Returns a connection that opens with its first request, and again after it was closed."""
+    if tls:
+        return http.client.HTTPSConnection(host, port, timeout=timeout, context=tls)
+    return http.client.HTTPConnection(host, port, timeout=timeout)
+
+
+def request(port, method, path, body=None, headers=(), timeout=120, tls=None, host=LOOPBACK):
+    """Sends an HTTP request, and returns the response and its body. Raises OSError if none arrives."""
+    connection = http_connection(host, port, tls, timeout)
     try:
         # Without this header, the close after a poll would end its session.
         connection.request(method, path, body, {"Connection": "close", **dict(headers)})
@@ -294,8 +301,8 @@ class Sqlite:
 class Node:
     listeners = ("client.listen", "peer.listen", "http.listen", "seata.listen", "seata.metadata_listen")
 
-    def __init__(self, name, tls=None):
-        self.name = name
+    def __init__(self, name, tls=None, host=LOOPBACK):
+        self.name, self.host = name, host
         self._tls = tls
         self.ports = {key: free_port() for key in self.listeners}
         self.settings = {"node.name": name, **{key: self.address(key) for key in self.ports}}
@@ -312,13 +319,18 @@ class Node:
         self.process = sandbox.spawn(self.name, [vow, "serve", *self.flags])
 
     def address(self, key):
-        return f"127.0.0.1:{self.ports[key]}"
+        return f"{self.host}:{self.ports[key]}"
+
+    def connect(self, tls, timeout):
+        """Returns an HTTP connection for many requests."""
+        return http_connection(self.host, self.ports["http.listen"], tls, timeout)
 
     def call(self, path, body=None, method=None, headers=(), timeout=120):
         """Calls /v1/PATH, and returns the status and the decoded response. A body makes POST the default method."""
         method = method or ("GET" if body is None else "POST")
         data = None if body is None else json.dumps(body, ensure_ascii=False).encode()
-        response, text = request(self.ports["http.listen"], method, f"/v1/{path}", data, headers, timeout, self._tls)
+        response, text = request(self.ports["http.listen"], method, f"/v1/{path}", data, headers, timeout, self._tls,
+                                 self.host)
         return response.status, json.loads(text)
 
     def get(self, path):
@@ -328,7 +340,7 @@ class Node:
         return self._get_body("/metrics").decode()
 
     def _get_body(self, path):
-        response, body = request(self.ports["http.listen"], "GET", path, timeout=10, tls=self._tls)
+        response, body = request(self.ports["http.listen"], "GET", path, timeout=10, tls=self._tls, host=self.host)
         if response.status != 200:
             raise OSError(f"GET {path} failed with status {response.status}: {body}")
         return body
@@ -341,12 +353,16 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, sandbox, size=3, flags=(), secure=False, launcher=lambda name: (), vow=(VOW,), new_node=Node):
-        """`launcher` returns the prefix of a node's command. `vow` is the binary, after the prefix of all commands."""
+    def __init__(self, sandbox, size=3, flags=(), secure=False, launcher=lambda name: (), vow=(VOW,), new_node=Node,
+                 hosts=(LOOPBACK,)):
+        """`launcher` returns the prefix of a node's command. `vow` is the binary, after the prefix of all commands.
+
+        The nodes' certificate is valid for `hosts`.
+        """
         self._vow = vow
         tls, self.certificates, self._credentials = None, None, []
         if secure:
-            tls, tls_flags = self._create_certificates(sandbox.directory())
+            tls, tls_flags = self._create_certificates(sandbox.directory(), hosts)
             flags = [*flags, *tls_flags]
 
         self.nodes = [new_node(f"node-{number}", tls) for number in range(size)]
@@ -356,9 +372,9 @@ class Cluster:
                        [*launcher(node.name), *vow])
         self.wait_until_healthy()
 
-    def _create_certificates(self, directory):
+    def _create_certificates(self, directory, hosts):
         """Returns the TLS context of an administrator, and the flags of a node."""
-        for arguments in (["create-ca"], ["create-node", "127.0.0.1"], ["create-client", "admin"]):
+        for arguments in (["create-ca"], ["create-node", *hosts], ["create-client", "admin"]):
             output_of(*self._vow, "cert", *arguments, "--dir", directory)
         self.ca_file, certificate, key = directory / "ca.crt", directory / "admin.crt", directory / "admin.key"
         self._credentials = ["--ca-file", self.ca_file, "--cert-file", certificate, "--key-file", key]

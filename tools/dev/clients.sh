@@ -33,6 +33,10 @@ build_go_program() {
   go build -C participant-sdk/go/integration -race -o "$PWD/build/clients/conformance-go" ./conformance
 }
 
+build_lock_checker() {
+  go build -C tests/clients/chaos/locks/checker -o "$PWD/build/clients/lock-checker" .
+}
+
 build_sdk_programs() { # PRESET TEST_PRESET
   need_mysql
   # In the tests of snapshots, C++ writes to the databases that the other SDKs read.
@@ -79,6 +83,10 @@ test_clients() { # dev|quick|release FILTER
     required_step "build the Java SDK" build_java_programs vow-conformance vow-tests || return 0
   elif selects_java_program; then
     required_step "build the Java SDK" build_java_programs vow-conformance || return 0
+  fi
+  if selects '^chaos\.locks\.'; then
+    need_go
+    required_step "build the lock checker" build_lock_checker || return 0
   fi
   if selects_typescript; then required_step "build the TypeScript SDK" need_typescript_sdk || return 0; fi
   if selects '^(agents|java_sdk)\.'; then need_mysql; fi

@@ -46,7 +46,8 @@ packages_of() { # COMMAND
     go) echo ca-certificates gcc libc6-dev ;; # for downloading modules, and for cgo
     python) echo python3-venv python3-dev gcc pkg-config libmariadb-dev ;; # PyPI has mysqlclient only as source
     bench | chaos) echo "${build[@]}" "${databases[@]}" ;;
-    chaos_frameworks) echo haproxy ;;
+    chaos_frameworks) echo haproxy iproute2 ;;
+    chaos_partitions) echo iproute2 nftables ;;
     chaos_snapshots) echo pgbouncer ;;
     chaos_patroni) echo patroni python3-etcd etcd-server haproxy procps ;;
     schema_change) echo percona-toolkit ;;

@@ -1,5 +1,6 @@
 """One run: start the system, inject faults under load, let it settle, check it, and report."""
 import collections
+import contextlib
 import datetime
 import json
 import os
@@ -14,6 +15,8 @@ from chaos.growth import growth
 from chaos.history import History
 from chaos.load import Load
 from chaos.lock_time import PreparedWatch
+from chaos.locks.clients import LockClients, lock_outcomes
+from chaos.network import enter_private_network
 from chaos.options import parse_options
 from chaos.plot import Plot, plot_sizes
 from chaos.sampler import Sampler
@@ -42,11 +45,16 @@ def run(system, workload, history, options):
     """Returns the messages of each checker."""
     # In other workloads, a branch may wait by design, as for the deadline of a registered transaction or for an operator.
     watched = system.agent_servers() if options.workload == "bank" else []
-    with PreparedWatch(watched, history):
+    lock_clients = LockClients(system, history, options) if options.partitions else None
+    with PreparedWatch(watched, history), lock_clients or contextlib.nullcontext():
         disturb_and_settle(system, workload, history, options)
 
     history.report("checking")
-    checkers = (*workload.checkers, growth) if options.short_retentions else workload.checkers
+    checkers = list(workload.checkers)
+    if lock_clients:
+        checkers.append(lock_clients.locks)
+    if options.short_retentions:
+        checkers.append(growth)
     return {checker.__name__: list(checker(system, history, options)) for checker in checkers}
 
 
@@ -55,6 +63,7 @@ def summarize(workload, history, violations, options):
             "operations": len(history.operations), **history.outcomes(), "faults": len(history.injections),
             "faults_by_kind": collections.Counter(sorted(injection.name for injection in history.injections)),
             **workload.statistics(history),
+            **({"lock_requests": lock_outcomes(history.lock_requests)} if options.partitions else {}),
             "violations": sum(map(len, violations.values()))}
 
 
@@ -86,8 +95,12 @@ def main():
     options = parse_options()
     if options.print_needs:
         print(options.workload, *(sdk.name.lower() for sdk in options.sdks), *options.databases,
-              *(["java", "typescript"] if options.agents or options.workload == "upgrade" else []))
+              *(["java", "typescript"] if options.agents or options.workload == "upgrade" else []),
+              *(["partitions"] if options.partitions else []))
         return 0
+
+    if options.partitions:
+        enter_private_network()
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the data directories are removed
     _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)

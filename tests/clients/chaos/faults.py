@@ -1,4 +1,7 @@
-"""The faults. Each function injects one into its target, and returns when every process is available again."""
+"""The faults. Each function injects one into its target, and returns when every process is available again.
+
+Only a partition lasts longer, until its `heal`.
+"""
 import functools
 import time
 from collections.abc import Callable
@@ -7,6 +10,7 @@ from dataclasses import dataclass
 from chaos.agents import NAMES as AGENT_NAMES
 from chaos.disaster.complications import COMPLICATIONS
 from chaos.lock_time import prepared_names
+from chaos.partitions import SHAPES
 from chaos.system import describe
 from processes import wait_until
 from replication import FAILOVERS, MEMBERS, Pair
@@ -25,6 +29,7 @@ class Fault:
     inject: Callable  # takes the system, a target and a random generator
     promotes: bool = False
     is_database_outage = False
+    is_partition = False
 
     def applies_to(self, options):
         return True
@@ -76,6 +81,20 @@ class PipelineFault(Fault):
 
     def targets(self, system, options):
         return {"the pipeline": system.pipeline}
+
+
+class PartitionFault(Fault):
+    is_partition = True
+
+    def applies_to(self, options):
+        return options.partitions
+
+    def targets(self, system, options):
+        return SHAPES[self.name]
+
+    def heal(self, system):
+        assert system.network.heal(), f"the {self.name} has not dropped any packet"
+        system.cluster.wait_until_healthy()
 
 
 class DisasterFault(Fault):
@@ -178,6 +197,15 @@ def depose(leader, cluster):
     wait_until(f"{leader.name} has stepped down", lambda: cluster.leader() is not leader)
 
 
+def partition(system, shape, chooser):
+    leader = system.cluster.leader()
+    followers = chooser.sample([node for node in system.cluster.nodes if node is not leader], 2)
+    system.network.partition(shape(leader, *followers))
+
+    # This outlasts an election timeout and the leases of the lock clients, and often a session.
+    time.sleep(chooser.uniform(2, 5))
+
+
 def kill_relay(system, pipeline, chooser):
     relay = pipeline.busiest_relay()
     pipeline.kill(relay)
@@ -258,6 +286,7 @@ FAULTS = (
     AgentFault("agent_kill", kill_agent),
     AgentFault("agent_pause", pause_agent),
     Fault("leader_kill", kill_leader),
+    *(PartitionFault(name, partition) for name in SHAPES),
     PipelineFault("relay_kill", kill_relay),
     PipelineFault("relay_pause", pause_relay),
     PipelineFault("broker_kill", kill_broker),

@@ -47,6 +47,7 @@ class History:
         self.broken_roles = set()  # the pairs of a service and a mode that have not committed after the last fault
         self.samples = {}  # by quantity and owner: pairs of a time and a size
         self.prepared_spans = []  # of the branches that lock_time.py has seen
+        self.lock_requests = []  # of the clients in locks/clients.py
         self.seconds = 0  # the time for which faults were injected
 
     def now(self):

@@ -49,6 +49,15 @@ def observe_recovery(system, history, injection):
     history.report(f"  {result}; {history.outcomes()['committed']} of {len(history.operations)} operations committed")
 
 
+def observe_partition(system, history, injection, fault):
+    """Requires commits on the side of the majority, and only then heals the partition."""
+    observe_recovery(system, history, injection)
+
+    history.report("  healing")
+    fault.heal(system)
+    injection.end = history.now()
+
+
 def is_complete(history, options):
     return (history.now() >= options.seconds
             and len(history.injections) >= options.injections
@@ -77,7 +86,10 @@ def inject_faults(system, history, options, after_recovery=lambda: True, is_allo
                               is_database_outage=fault.is_database_outage)
         history.injections.append(injection)
 
-        observe_recovery(system, history, injection)
+        if fault.is_partition:
+            observe_partition(system, history, injection, fault)
+        if not injection.stalled:
+            observe_recovery(system, history, injection)
         if injection.stalled:
             return
         if after_recovery() and is_complete(history, options):

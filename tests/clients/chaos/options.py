@@ -14,6 +14,7 @@ from chaos.workloads.languages import BEYOND_SEATA
 from conformance.sdks import DATABASES, SDKS
 
 DEFAULT_SECONDS = 120
+PARTITIONED_WORKLOADS = ("bank", "frameworks", "languages", "messages")
 
 
 def add_list(parser, flag, choices, default=None):
@@ -92,6 +93,7 @@ def parse_options():
     add_list(parser, "--sdks", {sdk.name.lower(): sdk for sdk in SDKS})
     add_list(parser, "--databases", {name: name for name in (*DATABASES, "patroni")}, default=DATABASES)
     parser.add_argument("--agents", action="store_true")
+    parser.add_argument("--partitions", action="store_true")
     parser.add_argument("--callers", type=int, default=6)
     parser.add_argument("--rate", type=float, default=math.inf)
     parser.add_argument("--max-pause", type=float, default=10)
@@ -117,11 +119,13 @@ def parse_options():
         parser.error("only the workload snapshots takes snapshots")
     if options.agents and (options.workload not in ("bank", "languages") or not set(options.databases) & set(AGENT_DATABASES)):
         parser.error("--agents needs the workload bank, and one of the databases postgres, mysql and patroni")
+    if options.partitions and options.workload not in PARTITIONED_WORKLOADS:
+        parser.error(f"--partitions needs one of the workloads {', '.join(PARTITIONED_WORKLOADS)}")
     requested = options.faults
     options.faults = [fault for fault in requested if fault.applies_to(options)]
     if requested and not options.faults:
         parser.error("none of these faults applies to this workload and these databases; "
-                     "--unsafe allows every failover of MariaDB")
+                     "partitions need --partitions, and --unsafe allows every failover of MariaDB")
     if options.failovers and not any(fault.promotes for fault in options.faults):
         parser.error("--failovers needs a fault that is a failover of one of these databases")
     if options.kills and not any(fault.name.endswith("_kill") for fault in options.faults):

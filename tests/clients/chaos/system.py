@@ -4,9 +4,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 from chaos import retentions
 from chaos.memory_limit import MemoryLimit
+from chaos.network import SUBNET, Network
 from chaos.patroni import Patroni
 from replication import Pair
-from servers import VOW, Cluster, Mariadb, Mysql, Postgres, Sqlite
+from servers import LOOPBACK, VOW, Cluster, Mariadb, Mysql, Node, Postgres, Sqlite
 
 SINGLE_SERVERS = {"postgres": Postgres, "mysql": Mysql, "mariadb": Mariadb}
 AGENT_DATABASES = ("postgres", "mysql", "patroni")
@@ -34,14 +35,26 @@ class System:
             node_flags = [*retentions.NODE_FLAGS, *node_flags]
         self.service_environment = retentions.ENVIRONMENT if options.short_retentions else {}
 
-        launcher = self.memory_limit.launcher if self.memory_limit else lambda name: ()
+        self.network = Network(sandbox) if options.partitions else None
         with ThreadPoolExecutor() as pool:
             starting = pool.map(start_server, options.databases)
-            self.cluster = Cluster(sandbox, nodes, node_flags, has_tls, launcher, [vow])
+            self.cluster = self._start_cluster(nodes, node_flags, has_tls, vow)
             self.servers = dict(zip(options.databases, starting))
 
         # A restart would hide a leak, so the faults leave this node running.
         self.spared_node = self.cluster.nodes[0] if options.short_retentions else None
+
+    def _start_cluster(self, size, flags, has_tls, vow):
+        hosts = {f"node-{number}": self.network.add_host() if self.network else LOOPBACK for number in range(size)}
+        if self.network:
+            flags = [*flags, f"--seata.allow={SUBNET}"]
+
+        def launcher(name):
+            return [*(self.memory_limit.launcher(name) if self.memory_limit else ()),
+                    *(self.network.launcher(hosts[name]) if self.network else ())]
+
+        return Cluster(self.sandbox, size, flags, has_tls, launcher, [vow],
+                       new_node=lambda name, tls: Node(name, tls, hosts[name]), hosts=sorted(set(hosts.values())))
 
     def agent_servers(self):
         """Returns the servers whose branches an agent can finish."""

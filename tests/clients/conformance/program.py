@@ -88,9 +88,9 @@ class Program:
 
         self.port = self.entry_port = free_port()
         self.url = f"http://127.0.0.1:{self._route('caller', self.port)}/serve"
-        endpoints = [self._route("coordinator", node.ports[sdk.listener]) for node in cluster.nodes]
+        endpoints = [f"{node.host}:{self._route('coordinator', node.ports[sdk.listener])}" for node in cluster.nodes]
         self._environment = inherited_environment() | {
-            "VOW_ENDPOINTS": ",".join(f"127.0.0.1:{port}" for port in endpoints), "BANK_PORT": str(self.port),
+            "VOW_ENDPOINTS": ",".join(endpoints), "BANK_PORT": str(self.port),
             "BANK_NAME": self.name, "BANK_RECOVERY_MS": str(RECOVERY_MS), "BANK_LEASE_MS": str(LEASE_MS),
             "BANK_SOCKET_TIMEOUT_MS": str(PROXIED_SOCKET_TIMEOUT_MS if is_proxied else SOCKET_TIMEOUT_MS),
             "VOW_PROCESS": f"{self.name}:{self.port}", **dict(environment)}

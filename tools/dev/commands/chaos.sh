@@ -26,11 +26,14 @@
 #                     and the database failovers: crash, switchover, silent, frozen, read_only, renamed, double_failover,
 #                     cancelled_waits, killed_waits, crashed_waits;
 #                     for bank and languages only: service_down (for 30 s), and with --agents: agent_kill, agent_pause;
+#                     with --partitions: leader_partition, isolation, one_way_partition, partial_partition;
 #                     for disaster only: data_loss, total_loss (without a backup)
 #   --sdks LIST       cpp, python, go
 #   --databases LIST  postgres, mysql, mariadb, sqlite, patroni (PostgreSQL under Patroni, behind HAProxy)
 #   --agents          for bank: two agents serve PostgreSQL and MySQL, where no branch may then stay prepared for more
 #                     than 15 s, and the stateless SDKs take part; with or without them, the last line has the longest such time as `longest_prepared_s`
+#   --partitions      for bank, frameworks, languages and messages: give each node a network namespace, add the partitions to the
+#                     faults, and check the history of clients that contend for named locks; needs root or user namespaces
 #   --callers N       the number of concurrent callers (default: 6)
 #   --rate N          the most operations per second, of all callers together (default: no limit)
 #   --max-pause S     the time after a promotion within which commits must resume (default: 10)
@@ -77,7 +80,8 @@ if needs java || needs snapshots; then need_packages_of java; fi
 if needs snapshots; then need_packages_of chaos_snapshots; fi
 if needs messages || needs upgrade; then need_kafka; fi
 if needs python || needs messages || needs upgrade; then need_python_sdk test; fi
-if needs go || needs upgrade; then need_go; fi
+if needs partitions; then need_packages_of chaos_partitions; fi
+if needs go || needs upgrade || needs partitions; then need_go; fi
 if needs patroni; then need_packages_of chaos_patroni; fi
 if needs mysql; then
   need_mysql
@@ -86,6 +90,7 @@ if needs mysql; then
 fi
 
 need_vow release
+if needs partitions; then build_lock_checker; fi
 if needs upgrade; then need_previous_programs; fi
 if needs languages || needs snapshots; then build_seata_clients 2.6.0; fi
 if needs java; then build_java_programs vow-conformance; fi

@@ -45,8 +45,7 @@ def parse_sample(metrics):
 class Monitor:
     def __init__(self, node, tls):
         self.node = node
-        self._connection = http.client.HTTPSConnection("127.0.0.1", node.ports["http.listen"], timeout=30,
-                                                       context=tls)
+        self._connection = node.connect(tls, timeout=30)
         self._lock = threading.Lock()  # guards the connection and the samples
         self._is_over = threading.Event()
         self._samples = []

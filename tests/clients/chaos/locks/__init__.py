@@ -1,0 +1,1 @@
+"""Clients that contend for named locks, and the check of their history."""
