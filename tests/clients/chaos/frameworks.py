@@ -1,19 +1,24 @@
 """The banks of examples/frameworks on their production servers, and the proxy in front of them."""
 import contextlib
+import http.client
+import json
 import os
 import re
 import secrets
 import signal
+import time
 from dataclasses import dataclass
 
+from conformance.branches import JSON
 from conformance.program import inherited_environment
 from conformance.sdks import CPP, GO, PYTHON, Sdk
 from processes import BUILD, ROOT, free_port, wait_until
-from servers import SERVICE
+from servers import SERVICE, output_of
 
 EXAMPLES = ROOT / "examples/frameworks"
 WORKERS = 4
 ACCOUNTS = 1000
+MISSING_ACCOUNT = 0
 BALANCE_CENTS = 1_000_000
 SERVICE_TOKEN = secrets.token_hex()
 
@@ -140,6 +145,7 @@ class Service:
         self.process = None
         self._sandbox = sandbox
         self._environment = {}
+        self._visited_workers = set()  # the IDs of the processes that have used the database
 
     def configure(self, cluster, environment, peers):
         self._environment = inherited_environment() | environment | {
@@ -180,6 +186,23 @@ class Service:
         os.kill(victim, signal.SIGKILL)
         self._wait_for_workers(server, killed=victim)
 
+    def use_database_in_each_worker(self):
+        """Sends transfers until each worker has looked up an account. The bank in C++ connects before it listens."""
+        if not self.framework.can_initiate:
+            return
+
+        for server, port in zip(self.process.members, self.ports):
+            wait_until(f"each worker of {self.name} has used its database", lambda: self._visit_new_worker(server, port))
+
+    def _visit_new_worker(self, server, port):
+        """Sends a transfer to a worker that has not had one. Returns true if no such worker is left."""
+        workers = set(self._wait_for_workers(server) if self.framework.is_prefork else [server.pid])
+        if workers <= self._visited_workers:
+            return True
+
+        self._visited_workers.add(send_rejected_transfer(port, rivals=workers & self._visited_workers))
+        return False
+
     def _spawn(self, port):
         command = [str(argument).format(port=port) for argument in self.framework.command]
         environment = self._environment | {"DATABASE_URL": self.database.url, "PORT": str(port)}
@@ -201,6 +224,39 @@ class Service:
             return len(workers) == WORKERS and workers
 
         return wait_until(f"{self.name} has {WORKERS} workers", all_workers)
+
+
+@contextlib.contextmanager
+def paused(pids):
+    try:
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+        yield
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+
+def send_rejected_transfer(port, rivals):
+    """Sends a transfer from a missing account, and returns the ID of the process that has rejected it."""
+    body = json.dumps({"id": "rejected", "account": MISSING_ACCOUNT, "credits": []})
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+        # The workers of a prefork server compete for each connection, and the same ones keep winning unless they pause.
+        with paused(rivals):
+            connection.connect()
+            time.sleep(0.05)
+
+        connection.request("POST", "/transfers", body, JSON)
+        own_port = connection.sock.getsockname()[1]
+        status = connection.getresponse().status
+
+        # The worker keeps its end of the connection open for further requests.
+        other_end = output_of("ss", "--tcp", "--processes", f"sport = :{port} and dport = :{own_port}")
+
+    worker = re.search(r"pid=(\d+)", other_end)
+    if status != 402 or not worker:
+        raise OSError(f"the response has the status {status}, and the server's socket is: {other_end}")
+    return int(worker[1])
 
 
 class Proxy:

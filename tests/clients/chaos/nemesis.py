@@ -66,8 +66,11 @@ def is_complete(history, options):
             and history.outcomes()["committed"] >= options.commits)
 
 
-def inject_faults(system, history, options, after_recovery=lambda: True, is_allowed=lambda fault: True):
-    """Returns when the run is complete, or a service has stalled. `after_recovery` returns false to prolong the run."""
+def inject_faults(system, history, options, after_recovery=lambda: True, before_fault=lambda fault: True):
+    """Returns when the run is complete, or a service has stalled.
+
+    `before_fault` returns false to skip a fault, and `after_recovery` to prolong the run.
+    """
     working = wait_for_commits(history, system.services)
     broken = [describe(service) for service in system.services if service not in working]
     assert not broken, f"no commits even without a fault: {', '.join(broken)}"
@@ -75,7 +78,7 @@ def inject_faults(system, history, options, after_recovery=lambda: True, is_allo
     chooser = random.Random(f"{options.seed} faults")
     for fault, description, target in schedule(system, options):
         time.sleep(chooser.uniform(0.3, 1.5))
-        if not is_allowed(fault):
+        if not before_fault(fault):
             continue
 
         history.report(f"{fault.name} of {description}")

@@ -4,11 +4,11 @@ import functools
 import itertools
 import json
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from chaos.checkers import CHECKERS
 from chaos.faults import one_round
-from chaos.frameworks import ACCOUNTS, BALANCE_CENTS, FRAMEWORKS, Proxy, Service
+from chaos.frameworks import ACCOUNTS, BALANCE_CENTS, FRAMEWORKS, MISSING_ACCOUNT, Proxy, Service
 from chaos.history import Operation
 from chaos.nemesis import inject_faults
 from chaos.system import System
@@ -17,12 +17,12 @@ from conformance.fixture import ERRORS
 from servers import request
 
 HOT_ACCOUNTS = 4
-MISSING_ACCOUNT = 0
 # The faults that occur more than once in a round. There are 32 workers to kill.
 REPEATS = {"worker_kill": 14, "service_kill": 6, "leader_kill": 4}
 # No fault explains these errors. The last one means that a response has lost its branches.
 UNEXPECTED_CODES = {error.code for error in ERRORS if error.error_class == "misuse"} | {"VOW-5009"}
-READ_ONLY_CODES = {"VOW-5110", "VOW-5133"}
+# The faults that can make a primary read-only.
+READ_ONLY_FAULTS = ("read_only", "double_failover")
 
 
 @dataclass
@@ -41,7 +41,6 @@ class Transfer:
     credits: list
     status: int = None  # stays None without a response
     body: str = ""
-    operation: Operation = field(default=None, repr=False)
 
     def __str__(self):
         names = ", ".join(credit.service.name for credit in self.credits)
@@ -88,7 +87,6 @@ class Transfer:
 
 class Frameworks:
     defaults = {"databases": ["postgres", "mysql"], "faults": one_round(REPEATS)}
-    drive = staticmethod(inject_faults)
 
     def __init__(self, sandbox, options):
         # A short pause of a service outlasts this session timeout.
@@ -107,6 +105,20 @@ class Frameworks:
             service.configure(system.cluster, environment, system.services)
             service.deploy()
         self._proxy = Proxy(sandbox, system.services)
+
+    def drive(self, system, history, options):
+        inject_faults(system, history, options, before_fault=self._prepare_workers)
+
+    def _prepare_workers(self, fault):
+        """Makes each worker use its database before that becomes read-only.
+
+        A worker whose first use finds a read-only server rightly reports a misconfiguration, and no response shows which
+        worker has failed. If no worker is new, the checker `errors` can reject every such report.
+        """
+        if fault.name in READ_ONLY_FAULTS:
+            for service in self.system.services:
+                service.use_database_in_each_worker()
+        return True
 
     def next_operation(self, chooser):
         # With only one framework, a transfer passes through its services on all databases.
@@ -129,8 +141,7 @@ class Frameworks:
         kind = "create_then_get" if transfer.opened_accounts() else "deposits"
         modes = ["initiator", *("shared" if credit.opens else "xa" for credit in credits)]
         run = functools.partial(self._run, transfer, chooser.choice(initiator.ports))
-        transfer.operation = Operation(kind, [initiator, *(credit.service for credit in credits)], modes, run)
-        return transfer.operation
+        return Operation(kind, [initiator, *(credit.service for credit in credits)], modes, run)
 
     def _run(self, transfer, port):
         self._transfers.append(transfer)
@@ -184,8 +195,6 @@ class Frameworks:
                 continue
 
             unexpected = UNEXPECTED_CODES.intersection(re.findall(r"VOW-\d+", transfer.body))
-            if overlaps_read_only_primary(transfer, history):
-                unexpected -= READ_ONLY_CODES
             if unexpected or not transfer.code:
                 yield f"unexpected failure of {transfer}"
 
@@ -195,15 +204,3 @@ class Frameworks:
                 "accounts_read_back": sum(len(transfer.opened_accounts()) for transfer in committed),
                 "proxy_retries": self._proxy.retried_requests(),
                 "errors_by_code": collections.Counter(sorted(filter(None, (each.code for each in self._transfers))))}
-
-
-def overlaps_read_only_primary(transfer, history):
-    """Returns whether one of the transfer's databases may have been read-only.
-
-    A worker that has only just started has never seen the database writable, and reports it as misconfigured.
-    """
-    operation = transfer.operation
-    servers = {service.database.server for service in operation.services}
-    return any(injection.name in ("read_only", "double_failover") and injection.promoted in servers
-               and injection.start <= operation.end and operation.start <= injection.end
-               for injection in history.injections)
