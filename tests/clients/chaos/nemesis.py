@@ -1,4 +1,5 @@
 """Injects one fault at a time, and waits after each until every service commits again."""
+import collections
 import random
 import time
 
@@ -58,9 +59,14 @@ def observe_partition(system, history, injection, fault):
     injection.end = history.now()
 
 
+def count_names(faults):
+    return collections.Counter(fault.name for fault in faults)
+
+
 def is_complete(history, options):
     return (history.now() >= options.seconds
             and len(history.injections) >= options.injections
+            and count_names(history.injections) >= count_names(options.faults * options.rounds)
             and len(history.kills()) >= options.kills
             and len(history.failovers()) >= options.failovers
             and history.outcomes()["committed"] >= options.commits)

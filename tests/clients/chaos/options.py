@@ -77,7 +77,7 @@ def check_upgrade(parser, options):
         parser.error("the workload upgrade does not support the fault renamed")
 
 
-def parse_options():
+def parse_options(arguments=None):
     parser = argparse.ArgumentParser(prog="./dev chaos", usage="see ./dev help chaos", add_help=False)
     parser.add_argument("workload", choices=WORKLOADS)
     length = parser.add_mutually_exclusive_group()
@@ -86,7 +86,7 @@ def parse_options():
     parser.add_argument("--attacks", choices=SUITES)
     parser.add_argument("--only", default="")
     parser.add_argument("--unoptimized", action="store_true")
-    for minimum in ("--injections", "--failovers", "--kills", "--commits", "--snapshots"):
+    for minimum in ("--rounds", "--injections", "--failovers", "--kills", "--commits", "--snapshots"):
         parser.add_argument(minimum, type=int, default=0)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     add_list(parser, "--faults", {fault.name: fault for fault in FAULTS})
@@ -102,11 +102,11 @@ def parse_options():
     parser.add_argument("--results", type=Path)
     parser.add_argument("--unsafe", action="store_true")
     parser.add_argument("--print-needs", action="store_true")  # tells ./dev what to build
-    parser.set_defaults(**workload_class(parser.parse_args()).defaults)
-    options = parser.parse_args()
+    parser.set_defaults(**workload_class(parser.parse_args(arguments)).defaults)
+    options = parser.parse_args(arguments)
 
     if options.seconds is None:
-        options.seconds = 0 if options.injections or options.failovers or options.kills else DEFAULT_SECONDS
+        options.seconds = 0 if options.rounds or options.injections or options.failovers or options.kills else DEFAULT_SECONDS
     if (options.batches or options.attacks) and options.workload != "amplify":
         parser.error("only the workload amplify has batches and attacks")
     if options.attacks and (options.batches or options.faults):

@@ -15,10 +15,10 @@ PICTURE_LINK = "../pictures/chaos.svg"
 PICTURE = (PAGE.parent / PICTURE_LINK).resolve()
 HEADING = "\n## Results\n"
 
-# The runs of tools/dev/verify/stages.py, and the counts that only they have.
+# The runs that README.md lists, and the counts that only they have.
 RUNS = {
-    "bank": "{failovers:,} database failovers",
-    "agents": "{failovers:,} database failovers beneath two agents",
+    "bank": "{failovers:,} database failovers beneath two agents, and {lock_requests[held]:,} named locks in a linearizable "
+            "history",
     "frameworks": "{kills:,} killed processes, and {proxy_retries:,} requests that the proxy repeated",
     "languages": "{committed_in_five_languages:,} commits that spanned all five languages",
     "messages": "{messages:,} messages",
@@ -41,7 +41,7 @@ In `disaster` and `upgrade`, all three restart. The other columns show the sums 
 def load_results():
     paths = {name: RESULTS / f"{name}.json" for name in RUNS}
     if missing := [name for name, path in paths.items() if not path.exists()]:
-        sys.exit(f"{RESULTS} has no results of {', '.join(missing)}; run `./dev verify --again chaos` first")
+        sys.exit(f"{RESULTS} has no results of {', '.join(missing)}; run the commands in tests/clients/chaos/README.md first")
     return {name: json.loads(path.read_text()) for name, path in paths.items()}
 
 
@@ -62,10 +62,10 @@ def section(results):
 
 
 def prepared_times(summaries):
-    with_agents, without = (summaries[name]["longest_prepared_s"] for name in ("agents", "bank"))
+    with_agents, without = (summaries[name]["longest_prepared_s"] for name in ("bank", "patroni"))
     text = (f"While services stayed down for {DOWN_SECONDS} s, the longest time for which a branch stayed prepared was "
-            f"**{with_agents:.1f} s with agents**, and {without:.1f} s without them. Both figures are for PostgreSQL and "
-            "MySQL, and exclude the outages of databases.")
+            f"**{with_agents:.1f} s with agents**, and {without:.1f} s without them. The figures are those of `bank` "
+            "and `patroni`, and exclude the outages of databases.")
     return textwrap.fill(text, 120)
 
 

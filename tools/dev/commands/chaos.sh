@@ -10,12 +10,13 @@
 #                     disaster: transfers while all coordinator data is lost, and then restored by the runbook's commands
 #                     upgrade: transfers and messages while nodes, relays and services move between the previous release and this one
 #                     amplify: requests that are expensive to serve, with checks of memory and CPU time
-#   --seconds S       inject faults, or send batches, for this long (default: 120, or 0 with --injections,
-#                     --failovers or --kills)
+#   --seconds S       inject faults, or send batches, for this long (default: 120, or 0 with --rounds,
+#                     --injections, --failovers or --kills)
 #   --batches LIST    instead, send only these batches of amplify, such as 3,7-9
 #   --attacks SUITE   instead, run the scripted attacks of amplify, each for --seconds (default: 5): plaintext, tls,
 #                     handshakes or tenant; --only TEXT selects them by name
 #   --unoptimized     skip the limits of amplify on CPU time and latency, which only an optimized binary can meet
+#   --rounds N        inject faults for at least this many rounds; a round has every kind of fault
 #   --injections N    inject at least this many faults
 #   --failovers N     inject faults until the databases have failed over this many times in total
 #   --kills N         inject faults until this many processes other than databases have been killed
@@ -53,7 +54,7 @@
 #   upgrade     a rate of 30, a --max-pause of 3 for each replaced node, and no database failovers; lasts until its last step
 #   amplify     no SDKs or databases, and 2 callers at a rate of 40; no faults unless it is given --faults leader_kill
 #
-# `./dev chaos report` writes the results of `./dev verify chaos` into docs/concepts/fault-testing.md.
+# `./dev chaos report` writes the results of the verification's runs into docs/concepts/fault-testing.md.
 #
 # VOW_BINARY, VOW_CPP_BANK and VOW_ASIO_BANK name binaries to use instead of building them. The last line is JSON with the
 # numbers of `operations`, `faults` and `violations`, and the statistics of the workload.
