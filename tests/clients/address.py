@@ -1,11 +1,13 @@
-"""A loopback port that leads to a changing server, like a virtual IP address or a load balancer."""
+"""The TCP proxy of the Python tests: a loopback port that leads to changing servers, and that can fail in many ways."""
+import collections
 import contextlib
 import ctypes
+import itertools
+import select
 import socket
 import struct
 import threading
-
-from conformance.proxy import shut_down
+import time
 
 SO_ATTACH_FILTER, SO_DETACH_FILTER = 26, 27
 BPF_LOAD_BYTE, BPF_JUMP_IF_SET, BPF_RETURN = 0x30, 0x45, 0x06
@@ -22,28 +24,42 @@ def drop_packets(end, except_flags=0):
     end.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(instructions), ctypes.addressof(program)))
 
 
+def shut_down(*sockets):
+    for end in sockets:
+        with contextlib.suppress(OSError):
+            end.shutdown(socket.SHUT_RDWR)
+
+
 class Address:
-    def __init__(self):
-        self._listener = socket.create_server(("127.0.0.1", 0))
+    def __init__(self, host="127.0.0.1", transform=lambda client, data, is_request: data):
+        """`transform` gets the client's socket and each read. It returns the data to pass on, or None to disconnect."""
+        self._listener = socket.create_server((host, 0))
         self.port = self._listener.getsockname()[1]
+        self._transform = transform
+        self.accept_seconds = 0  # for each connection, which waits for the earlier ones
+        self.request_delay_seconds = 0  # from the arrival of each read, as on a long cable
 
         self._lock = threading.RLock()
-        self._target = None
+        self._targets = None
         self._is_frozen = False
         self._forwarded, self._frozen = set(), set()  # the sockets of clients
         threading.Thread(target=self._accept, daemon=True).start()
 
-    def lead_to(self, port):
-        """Sends new connections to a port. The existing ones remain as they are."""
+    def lead_to(self, *ports):
+        """Sends new connections to these ports in turn. The existing ones remain as they are."""
         with self._lock:
-            self._target, self._is_frozen = port, False
+            self._targets, self._is_frozen = itertools.cycle(ports), False
         with contextlib.suppress(FileNotFoundError):  # There is no filter.
             self._listener.setsockopt(socket.SOL_SOCKET, SO_DETACH_FILTER, 0)
 
     def disconnect(self):
         """Closes the existing connections, and new ones until `lead_to`."""
         with self._lock:
-            self._target = None
+            self._targets = None
+            self.close_connections()
+
+    def close_connections(self):
+        with self._lock:
             shut_down(*self._forwarded)
 
     def freeze(self):
@@ -73,15 +89,17 @@ class Address:
     def _accept(self):
         with self._listener, contextlib.suppress(OSError):
             while True:
-                self._admit(self._listener.accept()[0])
+                client, _ = self._listener.accept()
+                time.sleep(self.accept_seconds)
+                self._admit(client)
 
     def _admit(self, client):
         with self._lock:
             if self._is_frozen:
                 self._frozen.add(client)
-            elif self._target:
+            elif self._targets:
                 self._forwarded.add(client)
-                threading.Thread(target=self._serve, args=(client, self._target), daemon=True).start()
+                threading.Thread(target=self._serve, args=(client, next(self._targets)), daemon=True).start()
             else:
                 client.close()
 
@@ -100,7 +118,10 @@ class Address:
     def _copy(self, source, target, client):
         with contextlib.suppress(OSError):
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while (data := source.recv(1 << 16)) and client not in self._frozen:
+            is_request = source is client
+            for data in self._read(source, is_request):
+                if client in self._frozen or (data := self._transform(client, data, is_request)) is None:
+                    break
                 target.sendall(data)
 
         if client not in self._frozen:
@@ -108,3 +129,19 @@ class Address:
         else:
             with contextlib.suppress(OSError):
                 client.shutdown(socket.SHUT_RD)  # ends the other direction's thread without sending a packet
+
+    def _read(self, source, is_request):
+        """Yields each read when it is due. It keeps reading meanwhile, so that the delays do not add up."""
+        readable = select.poll()
+        readable.register(source, select.POLLIN)
+        held = collections.deque()  # pairs of an arrival time and a read
+
+        while True:
+            delay = self.request_delay_seconds if is_request else 0
+            remaining = held[0][0] + delay - time.monotonic() if held else None
+            if held and remaining <= 0:
+                yield held.popleft()[1]
+            elif not held or readable.poll(1000 * remaining):
+                if not (data := source.recv(1 << 16)):
+                    return
+                held.append((time.monotonic(), data))

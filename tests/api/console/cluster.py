@@ -3,13 +3,12 @@
 import contextlib
 import http.server
 import os
-import queue
-import socket
 import subprocess
 import threading
 import time
 
 import servers
+from address import Address
 
 BUILD = os.environ.get("VOW_BUILD_DIR", "build/dev")
 SERVICE = f"{BUILD}/tests/api/console/console_service"
@@ -40,42 +39,8 @@ def address_of(bound):
     return "%s:%d" % bound.getsockname()
 
 
-class SlowNetwork:
-    """TCP proxy that delays incoming data."""
-
-    def __init__(self, to):
-        self.delay = 0
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        in_background(self.accept, to)
-
-    def accept(self, to):
-        while True:
-            in_background(self.join, self.listener.accept()[0], to)
-
-    def join(self, near, to):
-        with near, socket.create_connection(to) as far:
-            for item in near, far:
-                item.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            chunks = queue.Queue()
-            in_background(self.read, near, lambda chunk: chunks.put((time.monotonic(), chunk)))
-            in_background(
-                self.read, far, lambda chunk: near.sendall(chunk) if chunk else near.shutdown(socket.SHUT_RDWR)
-            )
-            while (arrived := chunks.get())[1]:
-                time.sleep(max(0, arrived[0] + self.delay - time.monotonic()))
-                far.sendall(arrived[1])
-
-    @staticmethod
-    def read(source, forward):
-        try:
-            while chunk := source.recv(1 << 20):
-                forward(chunk)
-        finally:
-            forward(b"")
-
-
 class Node(servers.Node):
-    """A node whose peers reach it through a SlowNetwork."""
+    """A node whose peers reach it through a proxy."""
 
     listeners = ("client.listen", "peer.listen", "http.listen")
 
@@ -83,10 +48,11 @@ class Node(servers.Node):
         super().__init__(name, tls)
         self.http = self.address("http.listen")
         self.url = f"{'https' if tls else 'http'}://{self.http}"
-        self.network = SlowNetwork(("127.0.0.1", self.ports["peer.listen"]))
+        self.network = Address()
+        self.network.lead_to(self.ports["peer.listen"])
 
         del self.settings["node.name"]  # so that the console shows the address
-        self.settings["peer.advertise"] = address_of(self.network.listener)
+        self.settings["peer.advertise"] = f"127.0.0.1:{self.network.port}"
         if tls:
             self.settings["audit.file"] = directory / f"{name}-audit.log"
 

@@ -136,9 +136,9 @@ class Faults(ClusterTestCase):
 
     def test_node_lags(self):
         slow = self.cluster.followers()[1]
-        slow.network.delay = 3
+        slow.network.request_delay_seconds = 3
         page.expect_text(f"Node {slow.http} is lagging", "entries behind\t")
-        slow.network.delay = 0
+        slow.network.request_delay_seconds = 0
         self.expect_recovery()
 
     def test_healthy_cluster(self):

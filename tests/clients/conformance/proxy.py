@@ -2,13 +2,12 @@
 
 The proxies parse no protocol. They search the bytes of each read, because a small message arrives in one read.
 """
-import contextlib
-import itertools
+import functools
 import re
-import socket
 import threading
-import time
 from dataclasses import dataclass
+
+from address import Address
 
 
 @dataclass(frozen=True)
@@ -69,12 +68,6 @@ class Trap:
         assert self.done.wait(30), f"the program never reached the point {self._moment} {self._message}"
 
 
-def shut_down(*sockets):
-    for end in sockets:
-        with contextlib.suppress(OSError):
-            end.shutdown(socket.SHUT_RDWR)
-
-
 class Network:
     """The proxies of one program."""
 
@@ -82,11 +75,9 @@ class Network:
         self.trap = None
         self.filter = None  # maps (channel, connection, data, is_request) to the data that is passed on
         self.request_rewrites = {}
-        self.accept_seconds = 0  # for each connection to the coordinator, which waits for the earlier ones
         self.received = bytearray()  # all data from the coordinator
         self._addresses = {}
-        self._listeners = []
-        self._connections = {}
+        self._proxies = []  # pairs of a channel and an Address
         self._is_partitioned = False
 
     def proxy(self, channel, port):
@@ -109,55 +100,44 @@ class Network:
 
     def disconnect(self, channel):
         """Closes the existing connections of a channel."""
-        shut_down(*(client for client, name in self._connections.copy().items() if name == channel))
+        for proxy in self._of_channel(channel):
+            proxy.close_connections()
+
+    def accept_slowly(self, seconds):
+        """Delays each new connection to the coordinator, which also waits for the earlier ones."""
+        for proxy in self._of_channel("coordinator"):
+            proxy.accept_seconds = seconds
 
     def heal(self):
         self.trap, self.request_rewrites, self._is_partitioned = None, {}, False
         self.filter = None
-        self.accept_seconds = 0
+        self.accept_slowly(0)
 
     def close(self):
-        shut_down(*self._listeners, *self._connections.copy())
+        for _, proxy in self._proxies:
+            proxy.close()
+
+    def _of_channel(self, channel):
+        return [proxy for name, proxy in self._proxies if name == channel]
 
     def _listen(self, host, channel, ports):
-        listener = socket.create_server((host, 0))
-        self._listeners.append(listener)
-        threading.Thread(target=self._accept, args=(listener, channel, ports), daemon=True).start()
-        return listener.getsockname()[1]
+        proxy = Address(host, functools.partial(self._transform, channel))
+        proxy.lead_to(*ports)
+        self._proxies.append((channel, proxy))
+        return proxy.port
 
-    def _accept(self, listener, channel, ports):
-        with listener, contextlib.suppress(OSError):
-            for port in itertools.cycle(ports):
-                client, _ = listener.accept()
-                if channel == "coordinator":
-                    time.sleep(self.accept_seconds)
-                threading.Thread(target=self._serve, args=(client, channel, port), daemon=True).start()
+    def _transform(self, channel, connection, data, is_request):
+        if transform := self.filter:
+            data = transform(channel, connection, data, is_request)
 
-    def _serve(self, client, channel, port):
-        self._connections[client] = channel
-        with client, contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as server:
-            responses = threading.Thread(target=self._copy, args=(server, client, channel, False), daemon=True)
-            responses.start()
-            self._copy(client, server, channel, True)
-            responses.join()
-        del self._connections[client]
+        if trap := self.trap:
+            passes = trap.passes_request(channel, connection, data) if is_request else trap.passes_response(connection, data)
+            if not passes:
+                return None
 
-    def _copy(self, source, target, channel, is_request):
-        with contextlib.suppress(OSError):
-            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(1 << 16):
-                if transform := self.filter:
-                    data = transform(channel, source if is_request else target, data, is_request)
-                if trap := self.trap:
-                    if not (trap.passes_request(channel, source, data) if is_request else
-                            trap.passes_response(target, data)):
-                        break
-                if channel == "coordinator":
-                    if self._is_partitioned:
-                        break
-                    data = self._rewrite(data, is_request)
-                target.sendall(data)
-        shut_down(source, target)
+        if channel != "coordinator":
+            return data
+        return None if self._is_partitioned else self._rewrite(data, is_request)
 
     def _rewrite(self, data, is_request):
         for old, new in (self.request_rewrites if is_request else self._addresses).items():

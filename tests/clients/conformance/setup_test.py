@@ -71,7 +71,7 @@ class Setup(ConformanceTest):
         before = wait_until("the program has a session", sessions)
 
         # One connection for each request would take three call timeouts.
-        program.network.accept_seconds = 0.15
+        program.network.accept_slowly(0.15)
         program.network.filter = delay
         with ThreadPoolExecutor(40) as pool:
             responses = list(pool.map(start_saga, range(1, 41)))
