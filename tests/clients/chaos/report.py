@@ -34,7 +34,7 @@ COUNTS = ("seconds", "committed", "faults", "violations")
 CAPTION = """\
 Each row of the picture is one run, from its start to its end. Each panel goes from zero to the peak that is written above it.
 The strong line in the first column is the node that the faults do not restart, and the faint lines are the other two.
-In `disaster` and `upgrade`, all three restart. The other columns show the sums over the sampled services and relays, and over all of Vow's tables.
+In `disaster`, `upgrade` and `patroni`, all three restart. The other columns show the sums over the sampled services and relays, and over all of Vow's tables.
 `amplify` has neither, and its memory follows the size of each batch."""
 
 
