@@ -211,7 +211,7 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
 
     def on_commit(self, func: Callable[[], object], robust: bool = False) -> None:
         """Defers the function until the real commit. Django still drops it if its atomic block is rolled back."""
-        if in_transaction():
+        if in_transaction() and callable(func):  # Django rejects any other argument.
             func = functools.partial(self._join().after_commit, func)
         super().on_commit(func, robust)
 
