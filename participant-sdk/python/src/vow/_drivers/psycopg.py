@@ -109,6 +109,11 @@ class PsycopgLink(_BaseLink[psycopg.Connection[Any]]):
             if error.sqlstate:
                 raise error
             raise psycopg.OperationalError("the server did not respond in time" if self.timed_out else str(error))
+
+        # A rollback can revert the definition of a table, and a statement that psycopg has prepared for it would then
+        # fail. psycopg forgets them after each rollback that it sees, but it has not seen this one.
+        if result.command_status == b"ROLLBACK":
+            self.connection._prepared.clear()
         return result
 
     def send(self, sql: str) -> None:
