@@ -580,8 +580,10 @@ class _Interceptor:
             reject(misuse(message, "pass isolation_level to create_engine()"))
 
     def _reset_isolation(self, dbapi_connection: Any) -> None:
-        # A session is never reused, and the engine's default may differ from the level of its branch.
-        if not isinstance(dbapi_connection, Session):
+        # A session keeps the level of its branch, which may differ from the engine's default.
+        if isinstance(dbapi_connection, Session):
+            dbapi_connection.autocommit = _configured_isolation(self._dialect) == "AUTOCOMMIT"
+        else:
             self._reset_real_isolation(dbapi_connection)
 
 
