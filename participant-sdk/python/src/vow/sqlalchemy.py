@@ -602,6 +602,10 @@ class _Adapter(Adapter):
         # Bypass the pool and its events, but not the engine's arguments, creator and do_connect event.
         pool = self._engine.pool
         connection = pool._invoke_creator(_ConnectionRecord(pool, connect=False))
+
+        # A creator that has run a statement has begun a transaction, in which the driver cannot switch to autocommit.
+        if self._engine.dialect.name == "postgresql":
+            connection.commit()
         return self._engine.dialect.get_driver_connection(connection)
 
     def borrow(self) -> Any:
