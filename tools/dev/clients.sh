@@ -24,9 +24,10 @@ run_client_suites() { # ARGUMENT...
 # Returns whether a test in `selected_tests` matches, so that a filtered run builds only the programs that it needs.
 selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
 selects_sdk() { selects "^(mixed|messages)\.|^conformance\.[a-z_.]+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
-selects_java_program() { selects '^conformance\.stateless\.[a-z_]+\.\w+Java\.'; }
+selects_java_program() { selects '^conformance\.stateless\.[a-z_]+\.\w+Java\.' || selects_upstream Pgjdbc; }
 selects_typescript() { selects '^(typescript_sdk\.|conformance\.stateless\.[a-z_]+\.\w+Typescript\.)' || selects_guide Typescript; }
 selects_guide() { selects "^guide\.examples_test\.$1\."; } # LANGUAGE
+selects_upstream() { selects "^upstream\.projects_test\.($1)\."; } # CLASSES
 selects_kafka() { [ "$1" != quick ] && selects '^messages\.kafka_test\.'; } # TEST_PRESET
 
 build_go_program() {
@@ -74,8 +75,8 @@ test_clients() { # dev|quick|release FILTER
   if selects_sdk Go || selects '^go_sdk\.'; then need_packages_of go; fi
   if selects '^(seata|mixed|java_sdk)\.' || selects_java_program || selects_guide Java || selects_kafka "$1"; then need_packages_of java; fi
   if [ "$1" != quick ] && selects '^agents\.binlog_test\.OnlineSchemaChange\.'; then need_packages_of schema_change; fi
-  if selects_guide Python; then need_python_sdk test; fi
-  if selects_guide Go; then need_go; fi
+  if selects_guide Python || selects_upstream 'Django|Sqlalchemy'; then need_python_sdk test; fi
+  if selects_guide Go || selects_upstream Gorm; then need_go; fi
 
   required_step "build vow" need_vow "$build_preset" || return 0
   if selects '^(conformance|mixed|messages|\w+_sdk)\.'; then build_sdk_programs "$build_preset" "$1" || return 0; fi
@@ -88,7 +89,9 @@ test_clients() { # dev|quick|release FILTER
     need_go
     required_step "build the lock checker" build_lock_checker || return 0
   fi
-  if selects_typescript; then required_step "build the TypeScript SDK" need_typescript_sdk || return 0; fi
+  if selects_typescript || selects_upstream 'PgPool|Feathers'; then
+    required_step "build the TypeScript SDK" need_typescript_sdk || return 0
+  fi
   if selects '^(agents|java_sdk)\.'; then need_mysql; fi
   if selects '^(seata|mixed)\.'; then build_seata_programs "$1" || return 0; fi
   if selects_kafka "$1"; then
