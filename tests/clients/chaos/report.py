@@ -15,7 +15,7 @@ PICTURE_LINK = "../pictures/chaos.svg"
 PICTURE = (PAGE.parent / PICTURE_LINK).resolve()
 HEADING = "\n## Results\n"
 
-# The runs that README.md lists, and the counts that only they have.
+# The runs of the verification, and the counts that only they have.
 RUNS = {
     "bank": "{failovers:,} database failovers beneath two agents, and {lock_requests[held]:,} named locks in a linearizable "
             "history",
@@ -41,7 +41,7 @@ In `disaster`, `upgrade` and `patroni`, all three restart. The other columns sho
 def load_results():
     paths = {name: RESULTS / f"{name}.json" for name in RUNS}
     if missing := [name for name, path in paths.items() if not path.exists()]:
-        sys.exit(f"{RESULTS} has no results of {', '.join(missing)}; run the commands in tests/clients/chaos/README.md first")
+        sys.exit(f"{RESULTS} has no results of {', '.join(missing)}; run `./dev verify chaos --again` first")
     return {name: json.loads(path.read_text()) for name, path in paths.items()}
 
 

@@ -1,7 +1,6 @@
-"""The runs that README.md lists for the verification must leave nothing out."""
-import re
+"""The runs of the verification must leave nothing out."""
+import sys
 import unittest
-from pathlib import Path
 
 from chaos import report
 from chaos.amplify.suites import SUITES
@@ -11,12 +10,15 @@ from chaos.workloads import WORKLOADS
 from conformance.sdks import DATABASES
 from processes import ROOT
 
+sys.path.append(str(ROOT / "tools/dev"))
+from verify.stages import STEPS  # noqa: E402
+
 
 class Runs(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        section = Path(__file__).with_name("README.md").read_text().partition("## Verification\n")[2].partition("\n## ")[0]
-        cls.runs = [parse_options(line.split()) for line in re.findall(r"(?m)^\./dev chaos (.*)", section)]
+        commands = [step.command.replace("$SEED", "1").split() for step in STEPS]
+        cls.runs = [parse_options(words[2:]) for words in commands if words[:2] == ["./dev", "chaos"]]
 
     def test_every_fault_is_certain_to_occur(self):
         injected = {fault.name for run in self.runs if run.rounds for fault in run.faults}
