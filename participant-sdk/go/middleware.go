@@ -325,6 +325,9 @@ func (h *heldResponse) explains(err error) bool {
 	if h.status < h.firstFailure || h.overflow != nil {
 		return false
 	}
+	if errors.As(err, new(handOverError)) {
+		return false // the handler had returned before this failure
+	}
 
 	e := errs.As[*Error](err)
 	if e == nil {

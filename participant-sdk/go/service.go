@@ -285,6 +285,12 @@ func (c *Client) accept(ctx context.Context, in Incoming) (*transaction, error) 
 	return t, nil
 }
 
+// handOverError is a failure to leave the shared branches to later calls. The caller cannot continue after it, so
+// it replaces even an expected error of the handler.
+type handOverError struct{ error }
+
+func (e handOverError) Unwrap() error { return e.error }
+
 // serve runs the handler of a called service, and returns the results of Serve.
 func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Context) error) (string, error) {
 	defer t.abandonShared() // after a panic or a failure, the request still has its shared branches
@@ -303,7 +309,7 @@ func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Co
 
 	shared, err := t.handOverShared(ctx, failure == nil)
 	if err != nil {
-		return "", errs.WithXID(t.blameTransient(ctx, err), t.xid)
+		return "", handOverError{errs.WithXID(t.blameTransient(ctx, err), t.xid)}
 	}
 	if failure != nil {
 		return wire.FormatBranches(shared), failure

@@ -5,7 +5,6 @@ import json
 from conformance.calls import Caller, Journal, fixed_response, in_sequence
 from conformance.fixture import QUICK, ConformanceTest, background, for_each_sdk, nightly, on_databases, on_postgres
 from conformance.proxy import Message, Network
-from conformance.sdks import GO
 
 SHARED = "/serve/shared"
 STICKY_HOST = "127.0.0.2"
@@ -70,9 +69,6 @@ class Shared(ConformanceTest):
 
     @on_postgres
     def test_permanent_failure_to_revert_a_call_replaces_its_expected_error(self, bank, _, service):
-        if self.sdk is GO:
-            self.skipTest("its middleware keeps the handler's response, without vow-branches")
-
         journal, caller = Journal(bank), Caller(bank)
         work = {"xa": [journal.write("missing"), "release savepoint vow_call"], "status": 404}
         reply = caller.call(service, SHARED, work)
