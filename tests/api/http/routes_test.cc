@@ -98,6 +98,7 @@ const std::map<std::string, Example>& examples() {
        {"/v1/reconcile",
         R"({"resource":"r","process":"p","branches":[{"name":"n","state":"in_use","age_ms":1}],)"
         R"("page":1,"has_more":true,"error":"e","min_age_ms":1,"interval_ms":1,"write_error":"w","table_id":-1,)"
+        R"("outbox_conflict":"c",)"
         R"("is_agent":true,"lacks_commits":true,"binlog":{"working_tables":"t","readers":"r"},)"
         R"("outbox":{"messages":2,"oldest_ms":1,"blocked":1,"blocked_id":"i","blocked_topic":"t","error":"e"}})"}},
       {"GET /v1/history",
