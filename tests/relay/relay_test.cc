@@ -8,7 +8,9 @@
 namespace vow::relay_test {
 namespace {
 
-constexpr const char* take_over = "update vow_fence set token = token + 1000000000000";
+constexpr const char* relay_token = "select token from vow_fence where name = 'relay/orders'";
+constexpr const char* take_over =
+    "update vow_fence set token = token + 1000000000000 where name = 'relay/orders'";
 
 class RelayTest : public RelayFixture {
  protected:
@@ -105,12 +107,13 @@ TEST_P(RelayTest, BlocksAMessageOfAnotherCluster) {
 }
 
 TEST_P(RelayTest, LeavesTheOutboxOfAnotherClusterAlone) {
+  if (GetParam() == Product::sqlite) GTEST_SKIP() << "a process may open a SQLite file only once";
+
   start();
   query_(insert("a", "a1"));
   ASSERT_TRUE(drains());
   relay_.reset();
-  const std::string own_token = "select token from vow_fence where name = 'relay/orders'";
-  const std::string token = query_(own_token);
+  const std::string token = query_(relay_token);
   query_(insert("a", "a2"));
 
   testing::cluster staging;
@@ -124,7 +127,7 @@ TEST_P(RelayTest, LeavesTheOutboxOfAnotherClusterAlone) {
     EXPECT_THAT(settled(), HasSubstr("the outbox is bound to cluster"));
   }
   EXPECT_EQ(staging_sink->received(), "");
-  EXPECT_EQ(query_(own_token), token);
+  EXPECT_EQ(query_(relay_token), token);
 
   start();
   EXPECT_TRUE(receives("a1 a2"));
@@ -249,7 +252,7 @@ TEST_P(RelayTest, ClearsThePredecessorsError) {
 
 TEST_P(RelayTest, SendsNothingIfASuccessorCameBeforeTheSinkOpened) {
   sink_->on_open = [&] {
-    EXPECT_EQ(other_("select count(*) from vow_fence where token > 0"), "1") << "the token is raised first";
+    EXPECT_THAT(other_(relay_token), ::testing::MatchesRegex("[1-9][0-9]*")) << "the token is raised first";
     if (sink_->opened == 1) return;
     other_(take_over);
     other_(insert("a", "a2"));

@@ -117,7 +117,7 @@ TEST_P(RelayOnServer, DeletesNothingWhileASuccessorRaisesTheToken) {
   const std::vector<sql::OutboxRow> found = outbox->poll(all_topics, {}, 1'000);
 
   writer_("begin");
-  writer_("update vow_fence set token = 2");
+  writer_("update vow_fence set token = 2 where name like 'relay/%'");
   auto removal = std::async(std::launch::async, [&] { outbox->remove({&found.at(0)}); });
   EXPECT_EQ(removal.wait_for(std::chrono::milliseconds(200)), std::future_status::timeout);
   writer_("commit");

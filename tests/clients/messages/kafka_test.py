@@ -230,14 +230,14 @@ class Fencing(KafkaTest):
 
         transactional_id = f"vow-{self.cluster.get('/v1/cluster')['cluster_id']}-{self.orders.name}.main"
         library().Producer(self.kafka.client_settings() | {"transactional.id": transactional_id}).init_transactions(60)
-        self.orders.database.query("UPDATE vow_fence SET token = token + 1000000000000")
+        self.orders.database.query("UPDATE vow_fence SET token = token + 1000000000000 WHERE name LIKE 'relay/%'")
         self.orders.publish(self.topic, "k", "fenced")
 
         wait_until("the relay stops", lambda: relay.metric("active") == 0)
         self.catch_up(consumer)
         self.assertEqual(consumer.first_arrivals("k"), ["connected"])
 
-        self.orders.database.query("UPDATE vow_fence SET token = 0")
+        self.orders.database.query("UPDATE vow_fence SET token = 0 WHERE name LIKE 'relay/%'")
         consumer.wait_for("k", "fenced")
 
 
