@@ -1,5 +1,5 @@
 vow_library(relay
-  SOURCES admission.cc completions.cc postponements.cc relay.cc sink_worker.cc outbox/binding.cc outbox/mysql.cc outbox/outbox.cc outbox/postgres.cc outbox/sqlite.cc
+  SOURCES completions.cc delivery_worker.cc ownership.cc postponements.cc relay.cc outbox/binding.cc outbox/mysql.cc outbox/outbox.cc outbox/postgres.cc outbox/sqlite.cc
   PRECOMPILED sdk
   DEPENDS sdk)
 target_include_directories(vow_relay PRIVATE ${VOW_SQLITE_HEADER})

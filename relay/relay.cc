@@ -162,11 +162,11 @@ bool Relay::await_usable_outbox(const std::stop_token& stop) {
   }
 
   // Check the binding first. In another cluster's database, the remedies of all other errors would do harm.
-  cluster_id_ = admission_.await_cluster_id(stop);
-  admission_.check(*outbox, cluster_id_);
+  cluster_id_ = ownership_.await_cluster_id(stop);
+  ownership_.check(*outbox, cluster_id_);
   while (!is_accepted()) {
     if (!wait_for("the cluster to accept the database", stop)) return false;
-    admission_.check(*outbox, cluster_id_);
+    ownership_.check(*outbox, cluster_id_);
   }
 
   outbox->require_usable(lock_name_);
@@ -204,7 +204,7 @@ void Relay::serve(vow::lock& held, const std::stop_token& stop) {
   // Check again, because a standby has waited long for the lock, and this connection may lead to another database.
   // Bind before the token is raised, so that a relay that loses the race for the binding disturbs no other.
   const std::shared_ptr<sql::Outbox> outbox = connect(term.stop);
-  const bool is_bound = admission_.check(*outbox, cluster_id_);
+  const bool is_bound = ownership_.check(*outbox, cluster_id_);
   if (!is_accepted()) return;
   if (!is_bound) {
     outbox->binding().bind_first(cluster_id_);
@@ -231,7 +231,7 @@ void Relay::serve(vow::lock& held, const std::stop_token& stop) {
       run_in_term(ending, [&] {
         const std::shared_ptr<sql::Outbox> own = connect(term.stop);
         own->use(claim);
-        SinkWorker(term, *target, *own).run();
+        DeliveryWorker(term, *target, *own).run();
       });
     });
   }
@@ -239,7 +239,7 @@ void Relay::serve(vow::lock& held, const std::stop_token& stop) {
   // Watch the database here, because all workers may be waiting for their sinks.
   run_in_term(ending, [&] {
     while (core_->sleep_for(relay_check_interval, term.stop) && is_accepted()) {
-      admission_.check(*outbox, cluster_id_);
+      ownership_.check(*outbox, cluster_id_);
       outbox->check();
       restarts_ = 0;
     }

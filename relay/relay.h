@@ -17,8 +17,8 @@
 #include <thread>
 #include <vector>
 
-#include "relay/admission.h"
-#include "relay/sink_worker.h"
+#include "relay/delivery_worker.h"
+#include "relay/ownership.h"
 
 #include "vow/relay.h"
 
@@ -80,7 +80,7 @@ class Relay {
   std::uint32_t restarts_ = 0;
   std::string_view awaited_;      // the last condition of wait_for()
   std::uint32_t cluster_id_ = 0;  // of the cluster that grants the lock, once it is known
-  OutboxAdmission admission_{*core_, resource_};
+  OutboxOwnership ownership_{*core_, resource_};
 
   std::jthread thread_;
 };

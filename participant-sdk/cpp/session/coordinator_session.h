@@ -9,6 +9,10 @@
 //
 // A dedicated thread runs this state machine. Other threads send requests over the current connection and
 // wait if there is none. Each connection has one session, and an abandoned connection is never reused.
+// The session is also replaced when the process begins or ceases to serve something.
+//
+// This class retries every request to the leader, and rejects the nodes of another cluster. It closes a replaced
+// session explicitly, because its expiry would roll back this process's transactions; see the source file.
 #pragma once
 
 #include <atomic>

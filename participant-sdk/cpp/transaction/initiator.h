@@ -1,4 +1,8 @@
-// The role of the process that begins a transaction, and requests its commit. Each kind of transaction derives a class.
+// The role of the process that begins a transaction, and requests its commit. Each kind of transaction derives a class:
+//
+//   NativeInitiator       the default: the commit request lists the branches
+//   RegisteredInitiator   the coordinator has the list, so that Seata's clients can join
+//   StandaloneInitiator   no coordinator is reachable, so only one database can commit
 #pragma once
 
 #include <atomic>

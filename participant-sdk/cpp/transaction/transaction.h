@@ -11,6 +11,10 @@
 // Afterwards it must not: if a commit request has arrived and only its response is lost, a local rollback would
 // undo one half of a committed transaction. A transaction whose decision does not arrive stays in doubt, and so does
 // a called service after its votes. Its branches stay prepared until a command or recovery finishes them.
+// A one-phase commit is in doubt while its database commits. A commit that prepares nothing and needs no decision
+// skips that state.
+//
+// A failed operation prevents the commit, even if the application catches its error.
 //
 // Several threads may use the transaction while it is active; see parts/gate.h.
 #pragma once

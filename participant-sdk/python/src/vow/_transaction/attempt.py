@@ -1,11 +1,12 @@
 """One attempt of a transaction, in the initiator or in a called service.
 
 Before its vote may have been sent, any failure rolls a branch back. From then on, only a verdict finishes the branch.
-Without one, the branch stays prepared, and is released to the coordinator's commands and to recovery.
-state.py has the transitions.
+The vote may have arrived although its response was lost, so a local rollback could undo part of a committed transaction.
+Without a verdict, the branch stays prepared, and is released to the coordinator's commands and to recovery.
+state.py has the transitions. An error of the SDK prevents the commit even if the application catches it.
 
-In a registered transaction, the verdict of a vote concerns only its own branch: the transaction may have committed with
-the earlier ones.
+In a registered transaction, whose branches the coordinator records one by one, the verdict of a vote concerns only its
+own branch: the transaction may have committed with the earlier ones.
 """
 
 from __future__ import annotations

@@ -26,6 +26,9 @@ import vow.internal.Names;
 /**
  * This process's part of a transaction, which {@link Vow#current} returns. It belongs to one thread; only its calls may
  * run on others.
+ *
+ * <p>Any failure of the SDK prevents the commit, even if the application catches it. At the deadline, a timer cancels the
+ * branches that are not prepared.
  */
 public abstract sealed class Transaction permits InitiatedTransaction, JoinedTransaction, StepTransaction {
   /*

@@ -1,10 +1,13 @@
-// Delivers the messages of one sink while the relay holds its lock. Each worker has its own thread and
-// connection, and shares no row with another.
+// Reads the outbox, and delivers the messages of one sink while the relay holds its lock: at least once, in the order
+// of each key, and only after their transaction is complete in every database. The source file explains why. Each
+// worker has its own thread and connection, and shares no row with another.
 //
 //    open the sink ─▶ check the token ─▶ poll ─▶ ask the coordinator ─▶ fetch ─▶ confirm ─▶ send ─▶ delete
 //          ▲                              ▲                                                  │        │
 //          │                              └──────────────────────────────────────────────────┼────────┘
 //          └───────────────── the sink has failed, or needs reopening ───────────────────────┘
+//
+// The coordinator is asked which transactions are complete. To confirm is to wait for the database's standbys.
 #pragma once
 
 #include <atomic>
@@ -47,14 +50,14 @@ struct RelayTerm {
 };
 
 // Not thread-safe.
-class SinkWorker {
+class DeliveryWorker {
  public:
-  SinkWorker(const RelayTerm& term, Destination& destination, sql::Outbox& outbox)
+  DeliveryWorker(const RelayTerm& term, Destination& destination, sql::Outbox& outbox)
       : term_(term), destination_(destination), outbox_(outbox) {}
   // Closes the sink.
-  ~SinkWorker();
-  SinkWorker(const SinkWorker&) = delete;
-  SinkWorker& operator=(const SinkWorker&) = delete;
+  ~DeliveryWorker();
+  DeliveryWorker(const DeliveryWorker&) = delete;
+  DeliveryWorker& operator=(const DeliveryWorker&) = delete;
 
   // Returns when the term ends. Throws if the database fails, or if there is a successor.
   void run();

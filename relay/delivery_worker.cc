@@ -9,7 +9,7 @@
 // A row is deleted only after the sink has accepted it, so a crash in between repeats the message instead of
 // losing it. A row that cannot be sent holds back the later rows of its topic and key, which would otherwise
 // overtake it.
-#include "relay/sink_worker.h"
+#include "relay/delivery_worker.h"
 
 #include <algorithm>
 #include <set>
@@ -106,14 +106,14 @@ sql::Outbox::Rows to_outbox_rows(const std::vector<BatchRow*>& items) {
 
 }  // namespace
 
-SinkWorker::~SinkWorker() {
+DeliveryWorker::~DeliveryWorker() {
   close_sink();
   destination_.blocked_keys = 0;
   destination_.blocked_topics = 0;
   destination_.lag = std::chrono::milliseconds(0);
 }
 
-void SinkWorker::run() {
+void DeliveryWorker::run() {
   while (!is_over()) {
     const Instant next = step();
     if (is_over()) return;
@@ -124,7 +124,7 @@ void SinkWorker::run() {
   }
 }
 
-Instant SinkWorker::step() {
+Instant DeliveryWorker::step() {
   if (outage_ && now() < outage_->retry_at) return report_outage();
 
   if (destination_.sink && (!is_open_ || destination_.sink->needs_reopening())) {
@@ -137,17 +137,17 @@ Instant SinkWorker::step() {
 // Kafka accepts only the producer that has initialized last, whichever relay holds the lock. A deposed relay
 // that opens its sink late would thus shut out its successor, and send stale rows. So check the fencing token
 // after opening: if it is still current, any successor has yet to open its sink, and will shut this one out.
-void SinkWorker::open_sink() {
+void DeliveryWorker::open_sink() {
   close_sink();
   is_open_ = true;  // a failed open() needs close() too
   if (call_sink([&] { destination_.sink->open(term_.source, term_.stop); })) outbox_.check();
 }
 
-void SinkWorker::close_sink() {
+void DeliveryWorker::close_sink() {
   if (std::exchange(is_open_, false)) destination_.sink->close();
 }
 
-bool SinkWorker::call_sink(const std::function<void()>& call) {
+bool DeliveryWorker::call_sink(const std::function<void()>& call) {
   std::string cause = "it threw an exception of an unknown type";
   try {
     call();
@@ -172,7 +172,7 @@ bool SinkWorker::call_sink(const std::function<void()>& call) {
 }
 
 // Finds the row that will show the sink's error.
-Instant SinkWorker::report_outage() {
+Instant DeliveryWorker::report_outage() {
   if (!outage_ || is_over()) return now();
 
   RelayBatch batch;
@@ -186,7 +186,7 @@ Instant SinkWorker::report_outage() {
   return std::min<Instant>(outage_->retry_at, now() + error_poll_interval);
 }
 
-Instant SinkWorker::deliver_batch() {
+Instant DeliveryWorker::deliver_batch() {
   RelayBatch batch;
   const bool is_full = poll(postponements_.begin_batch(now()), batch);
   if (!process(batch)) return report_outage();
@@ -203,7 +203,7 @@ Instant SinkWorker::deliver_batch() {
   return was_streaming && !has_backlog ? now() + streaming_poll_interval : now();
 }
 
-bool SinkWorker::poll(const sql::Exclusions& excluded, RelayBatch& batch) {
+bool DeliveryWorker::poll(const sql::Exclusions& excluded, RelayBatch& batch) {
   const Instant start = now();
   std::vector<sql::OutboxRow> rows = outbox_.poll(destination_.topics, excluded, row_limit_);
   poll_time_ = now() - start;
@@ -224,7 +224,7 @@ bool SinkWorker::poll(const sql::Exclusions& excluded, RelayBatch& batch) {
   return is_full;
 }
 
-bool SinkWorker::process(RelayBatch& batch) {
+bool DeliveryWorker::process(RelayBatch& batch) {
   if (!destination_.sink) {
     for (BatchRow& item : batch) {
       item.state = RowState::topic_rejected;
@@ -253,7 +253,7 @@ bool SinkWorker::process(RelayBatch& batch) {
   return !is_over() && send(rows, messages);
 }
 
-std::map<std::int64_t, message> SinkWorker::load_messages(RelayBatch& batch) {
+std::map<std::int64_t, message> DeliveryWorker::load_messages(RelayBatch& batch) {
   const std::vector<BatchRow*> rows = leading_rows(batch, RowState::pending);
   std::map<std::int64_t, sql::OutboxContent> contents = outbox_.fetch(to_outbox_rows(rows));
 
@@ -275,7 +275,7 @@ std::map<std::int64_t, message> SinkWorker::load_messages(RelayBatch& batch) {
   return messages;
 }
 
-bool SinkWorker::send(const std::vector<BatchRow*>& rows, const std::vector<message>& messages) {
+bool DeliveryWorker::send(const std::vector<BatchRow*>& rows, const std::vector<message>& messages) {
   std::vector<delivery> results;
   const bool has_returned = call_sink([&] {
     results = destination_.sink->send(messages, term_.stop);
@@ -298,7 +298,7 @@ bool SinkWorker::send(const std::vector<BatchRow*>& rows, const std::vector<mess
 
 // Deletes the delivered rows, except those behind an undelivered row of their key. The retry of that older
 // row would otherwise be the key's last delivery, and a consumer would end with the older state.
-void SinkWorker::remove_delivered(RelayBatch& batch) {
+void DeliveryWorker::remove_delivered(RelayBatch& batch) {
   const std::vector<BatchRow*> delivered = leading_rows(batch, RowState::delivered);
   if (delivered.empty()) return;
 
@@ -308,7 +308,7 @@ void SinkWorker::remove_delivered(RelayBatch& batch) {
   last_work_ = now();
 }
 
-Instant::duration SinkWorker::poll_interval() const {
+Instant::duration DeliveryWorker::poll_interval() const {
   Instant::duration interval =
       now() - last_work_ < relay_idle_after ? busy_poll_interval : idle_poll_interval;
   if (!destination_.sink) interval = error_poll_interval;
@@ -318,7 +318,7 @@ Instant::duration SinkWorker::poll_interval() const {
 }
 
 // Lets a key resume without waiting for its backoff, once an operator has dropped its blocking message.
-void SinkWorker::release_dropped() {
+void DeliveryWorker::release_dropped() {
   if (now() < next_drop_check_) return;
   next_drop_check_ = now() + error_poll_interval;
 
@@ -328,7 +328,7 @@ void SinkWorker::release_dropped() {
 }
 
 // Makes the column `error` and the relay's status agree with the postponements.
-void SinkWorker::publish_errors() {
+void DeliveryWorker::publish_errors() {
   std::map<std::int64_t, std::string> errors = postponements_.errors();
   if (outage_ && outage_->oldest_seq) errors[*outage_->oldest_seq] = outage_->error;
 

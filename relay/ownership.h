@@ -12,13 +12,13 @@
 namespace vow::sdk {
 
 // Not thread-safe.
-class OutboxAdmission {
+class OutboxOwnership {
  public:
-  OutboxAdmission(ClientCore& core, std::string resource) : core_(core), resource_(std::move(resource)) {}
+  OutboxOwnership(ClientCore& core, std::string resource) : core_(core), resource_(std::move(resource)) {}
   // Withdraws the report of a conflict.
-  ~OutboxAdmission() { report_conflict({}); }
-  OutboxAdmission(const OutboxAdmission&) = delete;
-  OutboxAdmission& operator=(const OutboxAdmission&) = delete;
+  ~OutboxOwnership() { report_conflict({}); }
+  OutboxOwnership(const OutboxOwnership&) = delete;
+  OutboxOwnership& operator=(const OutboxOwnership&) = delete;
 
   // Returns the ID of the cluster that grants the relay's lock. Throws if that cluster has never responded.
   [[nodiscard]] std::uint32_t await_cluster_id(const std::stop_token& stop);

@@ -1,4 +1,4 @@
-#include "relay/admission.h"
+#include "relay/ownership.h"
 
 #include <stdexcept>
 #include <utility>
@@ -9,7 +9,7 @@
 
 namespace vow::sdk {
 
-std::uint32_t OutboxAdmission::await_cluster_id(const std::stop_token& stop) {
+std::uint32_t OutboxOwnership::await_cluster_id(const std::stop_token& stop) {
   Clusters& clusters = core_.clusters();
   const CoordinatorSession* const known = clusters.home();
   if (known != nullptr && known->cluster_id() != 0) return known->cluster_id();
@@ -24,7 +24,7 @@ std::uint32_t OutboxAdmission::await_cluster_id(const std::stop_token& stop) {
   throw no_coordinator(name, clusters.last_error(home));
 }
 
-bool OutboxAdmission::check(sql::Outbox& outbox, std::uint32_t cluster_id) {
+bool OutboxOwnership::check(sql::Outbox& outbox, std::uint32_t cluster_id) {
   const sql::OutboxBinding binding = outbox.binding().read();
   if (binding.cluster_id != 0 && binding.cluster_id != cluster_id) {
     reject(outbox, binding, cluster_id, relay_of_other_cluster(binding.cluster_id, cluster_id));
@@ -46,7 +46,7 @@ bool OutboxAdmission::check(sql::Outbox& outbox, std::uint32_t cluster_id) {
   return binding.cluster_id == cluster_id;
 }
 
-std::uint32_t OutboxAdmission::find_foreign_cluster(sql::Outbox& outbox) {
+std::uint32_t OutboxOwnership::find_foreign_cluster(sql::Outbox& outbox) {
   for (const std::uint32_t id : outbox.find_clusters(resource_)) {
     const CoordinatorSession* const session =
         core_.clusters().resolve({.cluster_id = id}, core_.clock().now(), {});
@@ -56,7 +56,7 @@ std::uint32_t OutboxAdmission::find_foreign_cluster(sql::Outbox& outbox) {
   return 0;
 }
 
-void OutboxAdmission::reject(sql::Outbox& outbox, const sql::OutboxBinding& binding, std::uint32_t cluster_id,
+void OutboxOwnership::reject(sql::Outbox& outbox, const sql::OutboxBinding& binding, std::uint32_t cluster_id,
                              const misuse& cause) {
   report_conflict(cause.info().message);
 
@@ -72,7 +72,7 @@ void OutboxAdmission::reject(sql::Outbox& outbox, const sql::OutboxBinding& bind
   throw cause;
 }
 
-bool OutboxAdmission::report_conflict(const std::string& conflict) {
+bool OutboxOwnership::report_conflict(const std::string& conflict) {
   const std::optional<std::string> previous = std::exchange(conflict_, conflict);
   if (previous == conflict) return false;
 
