@@ -8,8 +8,10 @@ import contextlib
 import pytest
 from conftest import CREDIT
 from sqlalchemy import text
-from sqlalchemy.exc import DBAPIError
+from sqlalchemy.exc import DBAPIError, StatementError
 from test_sqlalchemy import drivers, loop, shop  # noqa: F401
+
+import vow
 
 DEBIT = "update account set balance = balance - 1 where id = 2"
 postgres_and_mysql = drivers("postgresql+psycopg", "mysql+pymysql")
@@ -41,6 +43,21 @@ def test_lock_outlasts_the_rollback_of_a_helper(shop, statement):
 
     assert shop.run(can_another_request_lock) == ["f"]
     assert shop.balances() == [110, 100]
+
+
+@drivers("postgresql+psycopg")
+def test_lock_that_another_session_could_release_is_rejected(shop):
+    def lock_behind_a_write():
+        with shop.session() as writer, shop.session() as locker:
+            writer.execute(text(DEBIT))
+            locker.execute(text("select pg_advisory_xact_lock(7)"))
+            writer.rollback()
+            locker.execute(text(CREDIT))
+            locker.commit()
+
+    with pytest.raises((vow.Misuse, StatementError), match="VOW-5068"):
+        shop.run(lock_behind_a_write)
+    assert shop.balances() == [100, 100]
 
 
 @postgres_and_mysql

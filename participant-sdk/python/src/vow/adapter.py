@@ -335,6 +335,8 @@ class Session:
                 raise misuse("cannot change the isolation level in a transaction", remedy)
             if self.is_read_only and changes_data:
                 raise misuse(f"cannot write to {self._resource.name} in a read-only session", "use another session")
+            if is_text and work.sql.takes_transaction_lock:
+                self._savepoint.reject_other_owner(self)
             preceding = self._savepoint.admit(self, is_write, self.autocommit, work.settings.take_restores())
         except Error as error:
             work.fail(error)

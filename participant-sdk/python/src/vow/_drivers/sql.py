@@ -41,6 +41,7 @@ _KEEP_DATA = {
 class Dialect:
     token: re.Pattern[str]
     session_locks: Collection[str] = ()  # the functions whose locks outlast the transaction
+    transaction_locks: Collection[str] = ()  # the functions whose locks a return to a savepoint releases
     has_blocks: bool = False  # BEGIN and END can enclose statements outside a routine
     body_start: tuple[str, ...] = ()  # in a CREATE, begins a list of statements that a statement END closes
 
@@ -62,6 +63,12 @@ POSTGRES = Dialect(
         "pg_advisory_lock_shared",
         "pg_try_advisory_lock",
         "pg_try_advisory_lock_shared",
+    ),
+    transaction_locks=(
+        "pg_advisory_xact_lock",
+        "pg_advisory_xact_lock_shared",
+        "pg_try_advisory_xact_lock",
+        "pg_try_advisory_xact_lock_shared",
     ),
     body_start=("begin", "atomic"),
 )
@@ -175,6 +182,7 @@ class Sql:
         pairs = itertools.chain.from_iterable(map(itertools.pairwise, self.statements))
         self.functions = {unquoted(name) for name, following in pairs if following == "("}  # and other names before (
         self.session_lock = next((name for name in dialect.session_locks if name in self.functions), None)
+        self.takes_transaction_lock = not self.functions.isdisjoint(dialect.transaction_locks)
 
         self.controls_transaction = _controls_transaction(self.statements, dialect)
         self.sets_isolation = any(tokens[:3] == ["set", "transaction", "isolation"] for tokens in self.statements)

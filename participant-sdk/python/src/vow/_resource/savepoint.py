@@ -14,8 +14,8 @@ still open or has committed:
     vow_app_holder  precedes the holder's statements, if they follow those of another session
 
 A holder that has written or failed is the *owner*. It must be able to return, so no session can take over from it: the
-reads of the others run inside its savepoint, and their writes are rejected. docs/internals/participant-sql.md has the
-rules.
+reads of the others run inside its savepoint, and their writes and advisory locks are rejected.
+docs/internals/participant-sql.md has the rules.
 """
 
 from __future__ import annotations
@@ -53,8 +53,8 @@ class Savepoint:
     def admit(self, session: object, writes: bool, autocommit: bool, restores: list[str]) -> list[str]:
         """Returns the statements that must precede one of the session. They include the restores of settings."""
         with self._mutex:
-            if writes and self._is_owned and self._holder is not session:
-                raise fail("second_session", self._resource)
+            if writes:
+                self.reject_other_owner(session)
             statements = self._take_return() + restores
 
             # A later return to a savepoint must revert neither a restore nor a statement in autocommit mode.
@@ -72,6 +72,12 @@ class Savepoint:
                 self._is_owned = True
                 self._publishers.discard(session)
             return statements
+
+    def reject_other_owner(self, session: object) -> None:
+        """Fails if the rollback of another session could revert the next statement of this one."""
+        with self._mutex:
+            if self._is_owned and self._holder is not session:
+                raise fail("second_session", self._resource)
 
     def _take_over(self, session: object) -> list[str]:
         """Makes the session the holder, and returns the statement that sets its savepoint, if it needs one."""

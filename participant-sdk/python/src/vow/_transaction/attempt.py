@@ -1,7 +1,7 @@
 """One attempt of a transaction, in the initiator or in a called service.
 
 Before its vote may have been sent, any failure rolls a branch back. From then on, only a verdict finishes the branch.
-The vote may have arrived although its response was lost, so a local rollback could undo part of a committed transaction.
+The vote may have arrived although its response was lost, so a rollback could undo part of a committed transaction.
 Without a verdict, the branch stays prepared, and is released to the coordinator's commands and to recovery.
 state.py has the transitions. An error of the SDK prevents the commit even if the application catches it.
 
