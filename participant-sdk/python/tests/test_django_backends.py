@@ -32,7 +32,7 @@ def test_backend(request, node, driver):
         "VOW_ENDPOINTS": node.address("http.listen"),
     }
 
-    module, count = ("ledger.tenants", 3) if driver == "tenants" else ("ledger.checks", 29)
+    module, count = ("ledger.tenants", 3) if driver == "tenants" else ("ledger.checks", 30)
     command = [sys.executable, "-B", "-m", "django", "test", module, "--settings=ledger.settings", "--noinput"]
     result = subprocess.run(command, cwd=Path(__file__).parent, env=environment, capture_output=True, timeout=180)
     assert result.returncode == 0, result.stderr.decode()

@@ -117,6 +117,14 @@ class BackendTest(TransactionTestCase):
         self.assertIsNot(connection.connection, borrowed)
         self.assertEqual(balances(), [110, 110])
 
+    def test_block_whose_connection_is_closed_does_not_commit(self):
+        is_rejected = self.assertRaisesRegex(vow.Misuse, "cannot close the connection")
+        with is_rejected, client.transaction(), transaction.atomic():
+            add(1, 10)
+            connection.close()
+
+        self.assertEqual(balances(), [100, 100])
+
     def test_connection_that_is_opened_in_a_transaction_commits_its_later_writes(self):
         with rolled_back():
             add(1, 10)

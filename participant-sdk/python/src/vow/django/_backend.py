@@ -171,6 +171,11 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
             pool.putconn(connection)
 
     def close(self) -> None:
+        # Django would roll the block back by closing its connection, which here belongs to the whole transaction.
+        if self.in_atomic_block and self._session and self._session.is_current:
+            remedy = "close it after the block, or raise an exception to roll the block back"
+            reject(misuse("cannot close the connection in an atomic block of a transaction", remedy))
+
         self._abandon_loan()
         with without_transaction():
             super().close()
