@@ -35,6 +35,11 @@ def pascal_case(name):
     return "".join(SPELLINGS.get(word, word.title()) for word in name.replace(".", "_").split("_"))
 
 
+def identifier(entry):
+    """Returns the name of an entry in snake case, from which each language derives the name of its constant."""
+    return "_".join(re.findall(r"[a-z0-9]+", entry.name.lower().replace("'", "")))
+
+
 def comma_separated(values):
     return ", ".join(map(str, values))
 
@@ -56,7 +61,7 @@ def cpp_code_names(catalog):
     """Returns the name of each code's constant. Entries of different chapters can have the same name."""
     names = {}
     for entry in catalog.entries:
-        name = "_".join(re.findall(r"[a-z0-9]+", entry.name.lower().replace("'", "")))
+        name = identifier(entry)
         chapter = entry.code[4]
         if chapter == "3" or name in names.values():
             name = f"{CPP_CHAPTER_PREFIXES[chapter]}_{name}"
@@ -150,11 +155,6 @@ def go_flag(retryable):
     return "retryable" if retryable else "permanent"
 
 
-def go_code(entry):
-    """Returns the name of the constant for a code."""
-    return "Code" + pascal_case("_".join(re.findall(r"[a-z0-9]+", entry.name.lower().replace("'", ""))))
-
-
 def go_aligned(rows):
     """Yields the lines of a block with two columns, aligned as gofmt does."""
     width = max(len(left) for left, _ in rows)
@@ -167,7 +167,7 @@ def go(catalog):
 
     yield "// The codes of the SDKs, by the names of their entries in the catalog.\nconst ("
     sdk_entries = [entry for entry in catalog.entries if entry.code.startswith("VOW-5")]
-    yield from go_aligned([(go_code(entry), f"= {quote(entry.code)}") for entry in sdk_entries])
+    yield from go_aligned([("Code" + pascal_case(identifier(entry)), f"= {quote(entry.code)}") for entry in sdk_entries])
     yield ")\n"
 
     yield "var ("
@@ -230,8 +230,7 @@ def python(catalog):
     raised = {error.code for error in catalog.errors_of("python")}
     for entry in catalog.entries:
         if entry.code in raised:
-            name = "_".join(re.findall(r"[A-Z0-9]+", entry.name.upper().replace("'", "")))
-            yield f"    {name} = {quote(entry.code)}"
+            yield f"    {identifier(entry).upper()} = {quote(entry.code)}"
     yield "\n"
 
     yield "ERRORS = {"
