@@ -31,7 +31,7 @@ type sharedBranch struct {
 	paths      map[uint64]bool // of the requests that it has served
 	isPrepared bool            // the entry remains, so that a repeated command gets the same vote
 
-	idle    chan struct{}   // has a token while nobody holds the branch
+	idle    chan struct{}   // has a token while no call holds the branch
 	removed context.Context // ends when the branch leaves the client's table
 	expire  context.CancelFunc
 }

@@ -64,7 +64,7 @@ def section(results):
 def prepared_times(summaries):
     with_agents, without = (summaries[name]["longest_prepared_s"] for name in ("bank", "patroni"))
     text = (f"While services stayed down for {DOWN_SECONDS} s, the longest time for which a branch stayed prepared was "
-            f"**{with_agents:.1f} s with agents**, and {without:.1f} s without them. The figures are those of `bank` "
+            f"**{with_agents:.1f} s with agents**, and {without:.1f} s without them. The results are those of `bank` "
             "and `patroni`, and exclude the outages of databases.")
     return textwrap.fill(text, 120)
 

@@ -401,7 +401,7 @@ class Batch:
             return responses
 
         # A call may wait for an hour, and the node stops reading from a connection on which too many do. The barrier
-        # after a burst would then never be read, so a burst that has one uses only the room of its connections.
+        # after a burst would then never be read, so a burst that has one uses only the capacity of its connections.
         has_barriers = route.is_reading and not is_http
         connections = await self._open(flood, route)
         async for _ in self._while_heap_grows():

@@ -24,7 +24,7 @@ TTL_SECONDS = 1.5
 RENEWAL_SECONDS = TTL_SECONDS / 5
 REQUEST_TIMEOUT_SECONDS = 1
 MAX_ACQUIRE_CALLS = 8
-# Of the holders, these shares stop renewing their lease, and keep the lock for longer than one TTL.
+# Of the holders, these fractions stop renewing their lease, and keep the lock for longer than one TTL.
 STALLING_SHARE, LONG_SHARE = 0.04, 0.06
 
 
