@@ -1,5 +1,6 @@
 #include "relay/ownership.h"
 
+#include <set>
 #include <stdexcept>
 #include <utility>
 
@@ -31,11 +32,10 @@ bool OutboxOwnership::check(sql::Outbox& outbox, std::uint32_t cluster_id) {
   }
 
   // An unbound outbox is not necessarily free: its own relay may be of 0.2.0, or may not have started yet.
-  const std::uint32_t foreign_id = binding.cluster_id == 0 ? find_foreign_cluster(outbox) : 0;
-  if (foreign_id != 0) reject(outbox, binding, cluster_id, relay_of_unknown_cluster(foreign_id, cluster_id));
+  if (binding.cluster_id == 0) check_traces(outbox, binding, cluster_id);
 
   std::string conflict;
-  if (binding.rejected_cluster_id != 0) {
+  if (binding.rejected_cluster_id != 0 && binding.rejected_cluster_id != cluster_id) {
     conflict = fmt::format("a relay of cluster {} is trying to use this outbox, and is rejected",
                            binding.rejected_cluster_id);
   }
@@ -46,14 +46,33 @@ bool OutboxOwnership::check(sql::Outbox& outbox, std::uint32_t cluster_id) {
   return binding.cluster_id == cluster_id;
 }
 
-std::uint32_t OutboxOwnership::find_foreign_cluster(sql::Outbox& outbox) {
-  for (const std::uint32_t id : outbox.find_clusters(resource_)) {
+// Staging is usually upgraded before production, whose relay of 0.2.0 has left a token, but no cluster ID. It may also
+// keep the outbox empty, and this user may be unable to read the registrations. So the absence of another cluster
+// proves nothing, and an outbox that has had a relay must show this cluster. Its next transaction's message will.
+//
+// This is no part of check(), so that a standby stays ready while such a relay of its own cluster has the lock.
+void OutboxOwnership::bind(sql::Outbox& outbox, std::uint32_t cluster_id) {
+  const sql::BindingRows rows = outbox.binding();
+  const sql::OutboxBinding binding = rows.read();
+  const bool shows_own_cluster = check_traces(outbox, binding, cluster_id);
+  if (!shows_own_cluster && rows.has_had_relay()) {
+    reject(outbox, binding, cluster_id, relay_after_unknown_relay(cluster_id));
+  }
+
+  rows.bind_first(cluster_id);
+}
+
+bool OutboxOwnership::check_traces(sql::Outbox& outbox, const sql::OutboxBinding& binding,
+                                   std::uint32_t cluster_id) {
+  const std::set<std::uint32_t> traces = outbox.find_clusters();
+  for (const std::uint32_t id : traces) {
     const CoordinatorSession* const session =
         core_.clusters().resolve({.cluster_id = id}, core_.clock().now(), {});
     if (session == nullptr) throw std::runtime_error(core_.clusters().last_error({.cluster_id = id}));
-    if (session->cluster_id() != id) return id;
+    if (session->cluster_id() != id)
+      reject(outbox, binding, cluster_id, relay_of_unknown_cluster(id, cluster_id));
   }
-  return 0;
+  return !traces.empty();
 }
 
 void OutboxOwnership::reject(sql::Outbox& outbox, const sql::OutboxBinding& binding, std::uint32_t cluster_id,

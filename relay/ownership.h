@@ -24,10 +24,12 @@ class OutboxOwnership {
   [[nodiscard]] std::uint32_t await_cluster_id(const std::stop_token& stop);
   // Returns whether the outbox is bound to the cluster. Throws if it belongs to another one.
   bool check(sql::Outbox& outbox, std::uint32_t cluster_id);
+  // Binds an outbox that check() has found unbound. Throws if it may belong to another cluster.
+  void bind(sql::Outbox& outbox, std::uint32_t cluster_id);
 
  private:
-  // Returns a cluster that has used the database, but is not among the relay's endpoints, or 0.
-  [[nodiscard]] std::uint32_t find_foreign_cluster(sql::Outbox& outbox);
+  // Throws if a cluster has used the database, but is not among the relay's endpoints. Returns whether any has.
+  bool check_traces(sql::Outbox& outbox, const sql::OutboxBinding& binding, std::uint32_t cluster_id);
   [[noreturn]] void reject(sql::Outbox& outbox, const sql::OutboxBinding& binding, std::uint32_t cluster_id,
                            const misuse& cause);
   // Sends the conflict with the scans of this process, if it serves the resource. Returns true if it has changed.

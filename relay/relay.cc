@@ -207,11 +207,13 @@ void Relay::serve(vow::lock& held, const std::stop_token& stop) {
   const bool is_bound = ownership_.check(*outbox, cluster_id_);
   if (!is_accepted()) return;
   if (!is_bound) {
-    outbox->binding().bind_first(cluster_id_);
+    ownership_.bind(*outbox, cluster_id_);
     log(log_level::info, fmt::format("has bound the outbox to cluster {}", cluster_id_));
   }
 
+  // `vow outbox bind` resets only the tokens that are already stored, so look for a new binding once more.
   const sql::OutboxClaim claim = outbox->claim(lock_name_, held.token());
+  ownership_.check(*outbox, cluster_id_);
   clear_error();
   log(log_level::info, fmt::format("active, with the token {}", claim.token));
 

@@ -66,14 +66,21 @@ void AgentTables::register_resource(std::uint32_t cluster_id, std::int64_t id) {
 }
 
 // Each new data directory makes a new development cluster, while a developer's databases stay. But the URL may
-// also be that of production, whose binding must survive.
+// also be that of production, whose binding must survive. An unbound outbox may be production's too, unless it is unused.
 void AgentTables::bind_outbox_for_development(std::uint32_t cluster_id) {
   store_.with_table("binding the outbox", [&](const sql::RunFunction& run) {
     const sql::BindingRows rows(run, run, std::string(store_.syntax().now));
     const sql::OutboxBinding binding = rows.read();
 
+    const auto is_unused = [&] {
+      const std::string other_registration = fmt::format("select 1 from {} where cluster_id <> {} limit 1",
+                                                         store_.table(sql::resource_schema), cluster_id);
+      return !rows.has_had_relay() && run(other_registration).rows.empty() &&
+             run("select 1 from vow_outbox limit 1").rows.empty();
+    };
+
     const bool is_own = binding.cluster_id == cluster_id;
-    const bool is_free = binding.cluster_id == 0 || binding.is_development;
+    const bool is_free = binding.cluster_id == 0 ? is_unused() : binding.is_development;
     if (is_own ? !binding.is_development : is_free) rows.bind(cluster_id, /*is_development=*/true);
   });
 }

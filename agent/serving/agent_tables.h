@@ -25,7 +25,7 @@ class AgentTables {
   void require_table_id(std::int64_t id) { required_table_id_ = id; }
   // Inserts the resource's row into vow_resource, unless it exists. Throws if the database has another table ID.
   void register_resource(std::uint32_t cluster_id, std::int64_t id);
-  // Binds the outbox to a development cluster, unless it belongs to a cluster that is none.
+  // Binds the outbox to a development cluster, if it is unused or belongs to another development cluster.
   void bind_outbox_for_development(std::uint32_t cluster_id);
   // Commits a change to the row of the table ID. Returns false if the database has another ID, or none.
   [[nodiscard]] bool update_table_id_row(std::int64_t id);

@@ -9,9 +9,12 @@ namespace {
 
 // The names of the rows, whose values are in the column `token`. A relay of 0.2.0 would take a name that begins
 // with "relay/" for that of another resource.
-constexpr std::string_view bound_cluster_row = "outbox/cluster";
-constexpr std::string_view rejected_cluster_row = "outbox/rejected_cluster";
-constexpr std::string_view rejection_time_row = "outbox/rejected_at";
+constexpr std::string_view bound_cluster_row = "vow/outbox_cluster";
+constexpr std::string_view rejected_cluster_row = "vow/outbox_rejected_cluster";
+constexpr std::string_view rejection_time_row = "vow/outbox_rejected_at";
+
+// Selects the relays' tokens. LIKE uses the index, but ignores the case on SQLite.
+constexpr std::string_view is_relay_row = "name like 'relay/%' and substr(name, 1, 6) = 'relay/'";
 
 // Added to the ID of a development cluster. One row holds both, so that they change together.
 constexpr std::int64_t development_flag = std::int64_t{1} << 32;
@@ -42,12 +45,22 @@ OutboxBinding BindingRows::read() const {
   return binding;
 }
 
+bool BindingRows::has_had_relay() const {
+  return !read_(fmt::format("select 1 from vow_fence where {} limit 1", is_relay_row)).rows.empty();
+}
+
 void BindingRows::bind_first(std::uint32_t cluster_id) const {
   insert(bound_cluster_row, std::to_string(cluster_id));
 }
 
 void BindingRows::bind(std::uint32_t cluster_id, bool is_development) const {
+  const std::uint32_t former_id = read().cluster_id;
   set(bound_cluster_row, std::to_string(cluster_id + (is_development ? development_flag : 0)));
+
+  // An active relay reads the binding only once a second, but checks its token with each batch.
+  if (former_id != 0 && former_id != cluster_id) {
+    write_(fmt::format("update vow_fence set token = 0 where {}", is_relay_row));
+  }
 }
 
 void BindingRows::note_rejection(std::uint32_t cluster_id) const {

@@ -40,9 +40,11 @@ class BindingRows {
       : read_(std::move(read)), write_(std::move(write)), now_(std::move(now)) {}
 
   [[nodiscard]] OutboxBinding read() const;
+  // Returns true if any relay has ever been active, including those that do not bind.
+  [[nodiscard]] bool has_had_relay() const;
   // Binds an unbound outbox. Throws if it is bound, so that only one of two racing clusters succeeds.
   void bind_first(std::uint32_t cluster_id) const;
-  // Binds the outbox, whatever its present binding is.
+  // Binds the outbox, whatever its present binding is. A relay of the former cluster deletes nothing afterwards.
   void bind(std::uint32_t cluster_id, bool is_development) const;
   // Notes that a relay of this cluster was rejected, so that the outbox's own cluster can report it.
   void note_rejection(std::uint32_t cluster_id) const;

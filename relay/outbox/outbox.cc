@@ -74,7 +74,7 @@ BindingRows Outbox::binding() {
           std::string(syntax_.dialect.now)};
 }
 
-std::set<std::uint32_t> Outbox::find_clusters(const std::string& resource) {
+std::set<std::uint32_t> Outbox::find_clusters() {
   std::set<std::uint32_t> clusters;
 
   const std::string xid_in_hex =
@@ -86,8 +86,7 @@ std::set<std::uint32_t> Outbox::find_clusters(const std::string& resource) {
     if (xid && xid->cluster_id != 0) clusters.insert(xid->cluster_id);
   }
 
-  const query_result registrations =
-      read_if_permitted("select cluster_id from vow_resource where name = " + text_literal(resource));
+  const query_result registrations = read_if_permitted("select cluster_id from vow_resource");
   for (const std::int64_t id : numbers(registrations)) clusters.insert(static_cast<std::uint32_t>(id));
   return clusters;
 }

@@ -78,9 +78,9 @@ class Outbox {
   // Returns true if vow_outbox and vow_fence exist.
   [[nodiscard]] bool has_tables();
   [[nodiscard]] BindingRows binding();
-  // Returns the clusters that have left a trace of this resource: the xids of the oldest messages and, if this user
-  // may read them, the agents' registrations.
-  [[nodiscard]] std::set<std::uint32_t> find_clusters(const std::string& resource);
+  // Returns the clusters that have left a trace in the database: the xids of the oldest messages and, if this user
+  // may read them, the agents' registrations under any resource name.
+  [[nodiscard]] std::set<std::uint32_t> find_clusters();
   // Throws unless the relay `lock` can deliver the messages in order and delete them, and is the only relay.
   void require_usable(const std::string& lock);
   // Raises the token of `lock` in vow_fence. Throws if it is higher already.

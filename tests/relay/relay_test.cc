@@ -101,7 +101,7 @@ TEST_P(RelayTest, BlocksAMessageOfAnotherCluster) {
   ASSERT_TRUE(fails_with("the outbox is not bound yet"));
   EXPECT_EQ(sink_->received(), "");
 
-  query_(fmt::format("insert into vow_fence (name, token) values ('outbox/cluster', {})", cluster_id));
+  query_(fmt::format("insert into vow_fence (name, token) values ('vow/outbox_cluster', {})", cluster_id));
   EXPECT_TRUE(is_blocked("a1", "not among the relay's endpoints"));
   EXPECT_TRUE(receives("b1"));
 }

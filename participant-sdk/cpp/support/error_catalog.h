@@ -242,6 +242,9 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 2> relay_of_other_cluster{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> relay_of_unknown_cluster{
     "VOW-5086", "the outbox is not bound yet, and cluster {} has used the database, so this relay of cluster {} delivers nothing",
     "correct the database's url; only if the database belongs to this relay's cluster, run `vow outbox bind --db URL --reason TEXT`", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> relay_after_unknown_relay{
+    "VOW-5086", "the outbox is not bound yet, and an earlier relay of an unknown cluster has used it, so this relay delivers nothing until it sees a message of a transaction in cluster {}",
+    "correct the database's url; only if the database belongs to this relay's cluster, run `vow outbox bind --db URL --reason TEXT` to end the wait", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 3> relay_shares_outbox{
     "VOW-5086", "cannot run {}, because {} uses the same outbox, and two relays would reorder its messages",
     "run the relay of this database under one resource name; to change that name, stop the other relay and delete the row '{}' from vow_fence", {}};

@@ -73,7 +73,8 @@ class TwoClusters(MessagesTest):
         self.assert_only_production_delivers()
 
         self.assertIn(f"bound to cluster {cluster_id(self.cluster)}", stray.errors())
-        self.assertEqual(self.staging.get("/v1/locks")["locks"], [])
+        # A killed predecessor of the agent keeps its lock until the lease expires.
+        wait_until("staging has no lock", lambda: not self.staging.get("/v1/locks")["locks"])
 
         attempt = f"relay of cluster {cluster_id(self.staging)} is trying"
         self.assertIn(attempt, wait_for_finding(self.cluster, "outbox_conflict")["message"])
@@ -114,6 +115,35 @@ class OtherMistakes(TwoClusters):
         self.assertIn(f"cluster {cluster_id(self.cluster)} has used the database", stray.errors())
         self.assertEqual(self.staging_billing.requests, [])
 
+    def test_other_name_for_an_outbox_that_is_not_bound_yet(self):
+        Agent(self.sandbox, self.cluster, {self.orders.name: self.orders.database.url}).wait_until_serving()
+        self.publish_without_xid("42", "first")
+
+        databases = {"orders-staging": self.orders.database.url}
+        stray = Agent(self.sandbox, self.staging, databases, routes=[http_route(self.staging_billing)])
+        self.wait_until_settled(stray)
+        self.assertIn(f"cluster {cluster_id(self.cluster)} has used the database", stray.errors())
+        self.assertEqual(self.staging_billing.requests, [])
+
+    def test_outbox_of_a_relay_that_does_not_bind(self):
+        """No registration and no xid shows the cluster, as when the relay's user has only the documented privileges."""
+        predecessor = self.agent(self.cluster, self.billing, serve=False)
+        self.orders.publish("order-placed", "42", "first")
+        self.orders.wait_until_drained()
+        predecessor.process.kill()
+        self.orders.database.query("DELETE FROM vow_fence WHERE name = 'vow/outbox_cluster'")
+        self.publish_without_xid("42", "second")
+
+        stray = self.agent(self.staging, self.staging_billing, serve=False)
+        self.wait_until_settled(stray)
+        self.assertIn("an earlier relay of an unknown cluster", stray.errors())
+
+        predecessor.start()
+        self.orders.publish("order-placed", "42", "third")
+        self.billing.wait_for("42", "third")
+        self.assertEqual(self.billing.first_arrivals("42"), ["first", "second", "third"])
+        self.assert_only_production_delivers()
+
     def test_rejected_agent_of_the_same_cluster_takes_no_lock(self):
         production = self.start_production()
         production.process.kill()
@@ -132,9 +162,9 @@ class OtherMistakes(TwoClusters):
 
         output = self.staging.vow("outbox", "bind", "--db", self.orders.database.url, "--reason=moved")
         self.assertIn(f"was bound to cluster {cluster_id(self.cluster)}", output)
+        self.publish_without_xid("42", "second")
         wait_until("the former relay stops", lambda: f"bound to cluster {cluster_id(self.staging)}" in production.errors())
 
-        self.publish_without_xid("42", "second")
         self.staging_billing.wait_for("42", "second")
         self.assertEqual(self.billing.first_arrivals("42"), ["first"])
 
@@ -172,6 +202,11 @@ class OtherMistakes(TwoClusters):
     def bound_cluster(self):
         listing = output_of(VOW, "outbox", "list", "--output=json", "--db", self.orders.database.url)
         return str(json.loads(listing)["databases"][0]["cluster_id"])
+
+    def test_development_node_leaves_the_unbound_outbox_of_another_cluster(self):
+        Agent(self.sandbox, self.cluster, {self.orders.name: self.orders.database.url}).wait_until_serving()
+        self.start_development_node()
+        self.assertEqual(self.bound_cluster(), "None")
 
     def test_development_node_succeeds_only_another_one(self):
         for _ in range(2):
