@@ -122,10 +122,10 @@ class FeaturesTest extends ShopTest {
 
   @Test
   void metricsAndHealthDescribeTheClient() throws Exception {
-    methods.brief(() -> insertStock("lamp"));
-    swallow(() -> methods.brief(() -> dataSource.getConnection().commit()));
+    methods.measured(() -> insertStock("lamp"));
+    swallow(() -> methods.measured(() -> dataSource.getConnection().commit()));
 
-    var timers = meters.get("vow.transaction").tag("vow.name", "Methods.brief");
+    var timers = meters.get("vow.transaction").tag("vow.name", "Methods.measured");
     assertThat(timers.timers())
         .extracting(timer -> timer.getId().getTag("vow.outcome") + " " + timer.getId().getTag("error.type"))
         .contains("committed none", "rolled_back VOW-5004");

@@ -73,6 +73,12 @@ public class Shop {
       body.run();
     }
 
+    /** Only one test calls this, so the metrics with its name are that test's. */
+    @VowTransactional
+    public void measured(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
     @VowTransactional
     public Object returning(Callable<Object> body) throws Exception {
       return body.call();
