@@ -68,6 +68,20 @@ TEST_F(NodeCoordinatorTest, WaitingCommitTimesOut) {
   EXPECT_EQ(responses[0], (txn::Response{Verdict::committed, txn::Reason::none, 2}));
 }
 
+TEST_F(NodeCoordinatorTest, WaitingCommitIsPendingWhileASharedBranchPrepares) {
+  const txn::SessionNumber session = open_session({{"a"}});
+  const txn::Xid xid = begin();
+  TxnApi& transactions = coordinator().transactions();
+  ASSERT_EQ(transactions.enlist({xid, preparation("x").branch, "a", session, 7}).verdict, Verdict::accepted);
+
+  transactions.commit({xid, {preparation("x", 0)}, 100},
+                      [&](const txn::Response& response) { responses.push_back(response); });
+  node.advance(500);
+
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0].verdict, Verdict::pending);
+}
+
 TEST_F(NodeCoordinatorTest, WaitingRollbackRespondsAfterAllBranchesConfirm) {
   const auto session = open_session({{"a", 1}, {"b", 1}});
   roll_back(begin_with_votes(session), 10'000);

@@ -38,7 +38,7 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
       leader_(leader),
       recent_(leader.local.recent_transactions),
       table_(options.open, leader.term, leader.machine.decisions()),
-      waiters_([this](const txn::Xid& xid) { return peek_outcome(xid); }) {
+      waiters_([this](const txn::Xid& xid) { return response_after_wait(xid); }) {
   table_.set_quotas(leader.ledger);
   leader.ledger.attach({.machine = &leader.machine,
                         .delivery = &leader.delivery,
@@ -219,6 +219,13 @@ void TxnService::await_commit(const CommitRequest& commit, const txn::Response& 
   } else {
     done(response);
   }
+}
+
+// A watcher sees a transaction as open while its shared branches prepare. But its commit request has been accepted,
+// and an initiator would take `open` for a rejection, and request a rollback. `pending` makes it repeat the request.
+txn::Response TxnService::response_after_wait(const txn::Xid& xid) {
+  const txn::Response response = peek_outcome(xid);
+  return response.verdict == txn::Verdict::open ? txn::Response{txn::Verdict::pending} : response;
 }
 
 void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {

@@ -125,6 +125,8 @@ class TxnService {
   [[nodiscard]] std::optional<txn::Response> record_own_votes(const CommitRequest& commit);
   // Responds to a commit request, immediately or once the transaction has progressed as far as it requires.
   void await_commit(const CommitRequest& commit, const txn::Response& response, OutcomeCallback done);
+  // Returns the response to a commit or rollback whose wait has timed out.
+  [[nodiscard]] txn::Response response_after_wait(const txn::Xid& xid);
   [[nodiscard]] bool is_overloaded(const txn::Xid& xid, const std::string& resource) const;
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
   // Returns true if the vote would add a branch.
