@@ -15,7 +15,8 @@ foreach(name xa_pg xa_mysql xa_mariadb xa_sqlite xa_counts xa_latency failover_r
 endforeach()
 
 add_test(NAME xa_counts COMMAND bench_xa_counts)
-set_tests_properties(xa_counts PROPERTIES LABELS slow TIMEOUT 600)
+# The SDK's timers make system calls too, so the count for each transaction grows if other tests slow it down.
+set_tests_properties(xa_counts PROPERTIES LABELS slow TIMEOUT 600 RUN_SERIAL TRUE)
 
 # Short runs double as tests. The result is printed only after the balances have been verified. Two PostgreSQL
 # branches must take eight round trips, plus a fraction for background queries.
