@@ -39,6 +39,14 @@ class Waiting(SeataTest):
             "SELECT 1 FROM pg_stat_activity WHERE state = 'idle in transaction' AND backend_xid IS NOT NULL"))
         return outcome
 
+    def commits(self):
+        return self.service.call("counters")["committed"]
+
+    def wait_for_commits(self, count):
+        """Fails only if the commits stop. The transfers on one row run in turn, so their rate depends on the machine's load."""
+        while (committed := self.commits()) < count:
+            wait_until(f"more than {committed} transfers have committed", lambda: self.commits() > committed)
+
     def test_waiter_commits_if_the_holder_commits_late(self):
         holder, waiter = self.hold(), self.start_waiter()
         with self.assertRaises(TimeoutError):
@@ -70,9 +78,11 @@ class Waiting(SeataTest):
 
     def test_hot_row_loses_no_update(self):
         self.service.call("start_load", "HOT_ROW", 8, self.accounts)
-        wait_until("200 transfers have committed", lambda: self.service.call("counters")["committed"] >= 200)
-        self.service.call("stop_load")
-        self.assert_debited(self.service.call("counters")["committed"], self.at)
+        try:
+            self.wait_for_commits(200)
+        finally:
+            self.service.call("stop_load")  # It would keep the row locked for the later tests.
+        self.assert_debited(self.commits(), self.at)
 
     def test_slow_commit_succeeds_on_a_silent_connection(self):
         """The client drops a connection after 15 s without input, but pings only after 10 s without output."""
