@@ -5,7 +5,9 @@ vow_library(sdk
     branch/branch_names.cc branch/command_dispatcher.cc branch/phase_two.cc branch/resource_registry.cc branch/shared_branches.cc client/client.cc
     client/resource.cc client/row_locks_and_fencing.cc client/sagas.cc client/service.cc core/client_core.cc deadlock/deadlock_reporter.cc lock/lease_keeper.cc lock/locks.cc
     propagation/context.cc propagation/dedup_cache.cc recovery/outcome_resolver.cc recovery/recovery.cc recovery/service_role.cc saga/saga_runner.cc saga/step_json.cc
-    session/ack_batcher.cc session/clusters.cc session/coordinator_session.cc session/leader_monitor.cc support/errors.cc support/runtime.cc support/thread_pool.cc support/trace_span.cc
+    session/clusters.cc session/coordinator_session.cc session/current_connection.cc session/leader_finder.cc
+    session/leader_monitor.cc session/poller.cc
+    support/errors.cc support/runtime.cc support/thread_pool.cc support/trace_span.cc
     tcc/actions.cc tcc/barrier.cc tcc/saga_steps.cc
     transaction/called_service.cc transaction/initiator.cc transaction/native_initiator.cc transaction/registered_initiator.cc
     transaction/retry_loop.cc transaction/standalone_initiator.cc transaction/transaction.cc

@@ -17,7 +17,7 @@ namespace {
 // The time that a caller waits for one cluster before it checks the others again.
 constexpr std::chrono::milliseconds selection_interval{10};
 
-std::vector<CoordinatorSession::Options> parse_clusters(const std::vector<std::string>& endpoints) {
+std::vector<ClusterOptions> parse_clusters(const std::vector<std::string>& endpoints) {
   const auto names_cluster = [](const std::string& item) { return item.find('=') != item.npos; };
   if (std::ranges::none_of(endpoints, names_cluster)) {
     for (const std::string& address : endpoints) {
@@ -31,7 +31,7 @@ std::vector<CoordinatorSession::Options> parse_clusters(const std::vector<std::s
   const auto groups = split_clusters(fmt::to_string(fmt::join(endpoints, ";")));
   if (!groups) throw bad_options(groups.error().message, groups.error().remedy);
 
-  std::vector<CoordinatorSession::Options> clusters;
+  std::vector<ClusterOptions> clusters;
   for (const ClusterEndpoints& group : *groups) {
     const auto addresses = parse_client_addresses(group.addresses);
     if (!addresses) throw bad_options(addresses.error().message, addresses.error().remedy);
@@ -53,7 +53,7 @@ Target Target::of_key(std::string_view key) {
 }
 
 Clusters::Clusters(Runtime& runtime, SessionKind kind, const OnCommands& on_commands) : runtime_(runtime) {
-  std::vector<CoordinatorSession::Options> clusters = parse_clusters(runtime.options().endpoints);
+  std::vector<ClusterOptions> clusters = parse_clusters(runtime.options().endpoints);
   // A home taken from the first response could differ between clients, and both homes would grant the same
   // lock.
   if (clusters.size() > 1 && home_id_ == 0) {
@@ -63,7 +63,7 @@ Clusters::Clusters(Runtime& runtime, SessionKind kind, const OnCommands& on_comm
         "`vow cluster status` shows for the home");
   }
 
-  for (CoordinatorSession::Options& cluster : clusters) {
+  for (ClusterOptions& cluster : clusters) {
     cluster.kind = kind;
     if (clusters.size() == 1) {
       cluster.cluster_id = runtime.options().cluster_id;

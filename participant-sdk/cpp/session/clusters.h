@@ -74,7 +74,7 @@ class Clusters {
   void throw_if_denied(const Target& target, const std::string& name);
 
  private:
-  // Implements CoordinatorSession::Options::admit.
+  // Implements ClusterOptions::admit.
   [[nodiscard]] std::string admit(const std::string& name, std::uint32_t cluster_id, std::uint32_t home_id);
   // Returns null if the caller has to wait. `turn` is the position in the round robin.
   [[nodiscard]] CoordinatorSession* select(const Target& target, std::uint64_t turn);
