@@ -9,7 +9,7 @@
 #include "bench/options.h"
 #include "bench/processes.h"
 #include "common/base/random.h"
-#include "tests/sdk/propagation/http/relay.h"
+#include "tests/support/tcp_proxy.h"
 #include "tests/support/temporary_directory.h"
 
 #include "vow/client.h"
@@ -20,7 +20,7 @@ namespace {
 using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
 
-// Nodes connect to each other through relays. Clients connect directly, so they can reach a partitioned
+// Nodes connect to each other through proxies. Clients connect directly, so they can reach a partitioned
 // leader.
 class Cluster {
  public:
@@ -32,14 +32,14 @@ class Cluster {
     for (std::size_t to = 0; to < size; ++to) {
       const auto route = [this, to](int) {
         const std::lock_guard started(starting_);
-        return testing::Relay::Route{.port = nodes->peer_port(to)};
+        return testing::TcpProxy::Route{.port = nodes->peer_port(to)};
       };
       const auto stalls = [this, to](std::uint16_t caller) {
         return [this, to, from = nodes->node_by_local_port(caller)] {
           return inbound_blocked == to || outbound_blocked == from;
         };
       };
-      ports.push_back(relays_.emplace_back(route, stalls).port());
+      ports.push_back(proxies_.emplace_back(route, stalls).port());
     }
     nodes.emplace(dir_.path(), size, ports);
   }
@@ -64,7 +64,7 @@ class Cluster {
   std::atomic<std::size_t> outbound_blocked{size};
 
  private:
-  std::deque<testing::Relay> relays_;
+  std::deque<testing::TcpProxy> proxies_;
 };
 
 void parallel_for(std::size_t count, const std::function<void(std::size_t)>& work) {

@@ -1,4 +1,4 @@
-// Three real nodes, each behind a relay that can go silent. No call times out during a test, so only the detection
+// Three real nodes, each behind a proxy that can go silent. No call times out during a test, so only the detection
 // of a new leader can complete a call to a silent node.
 #include <array>
 #include <atomic>
@@ -10,9 +10,9 @@
 
 #include "coordinator/node/node.h"
 #include "tests/sdk/client/fake_resource.h"
-#include "tests/sdk/propagation/http/relay.h"
 #include "tests/support/eventually.h"
 #include "tests/support/in_process_cluster.h"
+#include "tests/support/tcp_proxy.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::sdk {
@@ -33,28 +33,28 @@ class Failover : public ::testing::Test {
           return true;
         };
       };
-      relays_.emplace_back(route_to(node), stall_policy);
+      proxies_.emplace_back(route_to(node), stall_policy);
     }
     cluster_.emplace(failover_nodes, directory_.path(), [this](server::ServeConfig& config) {
       const auto node = static_cast<std::size_t>(config.node.data.back() - '0');
       ports_[node] = config.client.listen.port;
-      config.client.advertise.port = relays_[node].port();
+      config.client.advertise.port = proxies_[node].port();
       config.raft.election_ticks = 20;  // avoids elections on a busy machine
     });
     const server::NodeProcess* const leader = &cluster_->leader();
     while (&cluster_->node(leader_) != leader) ++leader_;
   }
 
-  testing::Relay::Router route_to(std::size_t node) {
-    return [this, node](int) { return testing::Relay::Route{.port = ports_[node]}; };
+  testing::TcpProxy::Router route_to(std::size_t node) {
+    return [this, node](int) { return testing::TcpProxy::Route{.port = ports_[node]}; };
   }
-  static std::string address_of(const testing::Relay& relay) {
-    return "127.0.0.1:" + std::to_string(relay.port());
+  static std::string address_of(const testing::TcpProxy& proxy) {
+    return "127.0.0.1:" + std::to_string(proxy.port());
   }
   [[nodiscard]] std::size_t follower(std::size_t nth) const { return (leader_ + nth) % failover_nodes; }
   client_options options(const std::vector<std::size_t>& nodes) {
     client_options result;
-    for (const std::size_t node : nodes) result.endpoints.push_back(address_of(relays_[node]));
+    for (const std::size_t node : nodes) result.endpoints.push_back(address_of(proxies_[node]));
     result.call_timeout = 60s;
     result.coordinator_timeout = 60s;
     result.lease_ttl = 10min;
@@ -88,7 +88,7 @@ class Failover : public ::testing::Test {
   std::atomic<std::size_t> stalled_node_{failover_nodes};
   std::atomic<int> stalled_connections_{0};
   std::atomic<int> sessions_{0};  // opened by all clients
-  std::deque<testing::Relay> relays_;
+  std::deque<testing::TcpProxy> proxies_;
   testing::TemporaryDirectory directory_{testing::TemporaryDirectory::Location::memory};
   std::optional<testing::InProcessCluster> cluster_;
   std::size_t leader_ = 0;  // the first one
@@ -119,7 +119,7 @@ TEST_F(Failover, CommitThatReachedTheSilentLeaderIsReportedAsCommitted) {
   for (int i = 0; i < 20; ++i) move(retry::exponential(20));
   ASSERT_TRUE(eventually([&] { return cluster_->stats().unfinished == 0; }));
 
-  relays_[leader_].drop_responses();
+  proxies_[leader_].drop_responses();
   auto commit = std::async(std::launch::async, [&] { move(retry::never()); });
   EXPECT_TRUE(eventually([&] { return cluster_->stats().unfinished == 1; }));
   transfer_leadership(follower(1));
@@ -133,22 +133,22 @@ TEST_F(Failover, CommitThatReachedTheSilentLeaderIsReportedAsCommitted) {
 TEST_F(Failover, FindsANewLeaderThatIsNotAnEndpoint) {
   const client app(options({leader_, follower(1)}));
   ASSERT_TRUE(eventually([&] { return sessions_ == 1; }));
-  relays_[leader_].drop_responses();
+  proxies_[leader_].drop_responses();
   transfer_leadership(follower(2));
   EXPECT_TRUE(eventually([&] { return sessions_ == 2; }, 1ms, 15s));
 }
 
 TEST_F(Failover, DiscoverySkipsASilentEndpoint) {
-  relays_[follower(1)].drop_responses();
+  proxies_[follower(1)].drop_responses();
   const client app(options({follower(1), follower(2), leader_}));
   EXPECT_TRUE(eventually([&] { return sessions_ == 1; }, 1ms, 15s));
 }
 
 TEST_F(Failover, LeavesAHostNameThatAlsoLeadsToASilentNode) {
   // Attempts to open a session reach a silent node, and the searches between them reach the leader.
-  const testing::Relay shared_name([this](int index) {
-    if (index % 2 == 1) return testing::Relay::Route{.port = ports_[leader_]};
-    return testing::Relay::Route{.port = ports_[follower(1)], .response_bytes = 0, .hang = true};
+  const testing::TcpProxy shared_name([this](int index) {
+    if (index % 2 == 1) return testing::TcpProxy::Route{.port = ports_[leader_]};
+    return testing::TcpProxy::Route{.port = ports_[follower(1)], .response_bytes = 0, .hang = true};
   });
   client_options settings = options();
   settings.endpoints = {"localhost:" + std::to_string(shared_name.port())};
@@ -158,7 +158,7 @@ TEST_F(Failover, LeavesAHostNameThatAlsoLeadsToASilentNode) {
 
 TEST_F(Failover, SlowLeaderKeepsItsSession) {
   // Through this second address, the leader itself responds to the search. Each search needs a new connection.
-  testing::Relay alias(route_to(leader_));
+  testing::TcpProxy alias(route_to(leader_));
   client_options settings = options();
   settings.endpoints.push_back(address_of(alias));
   client app(settings);

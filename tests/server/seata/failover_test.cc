@@ -4,31 +4,31 @@
 #include <csignal>
 #include <deque>
 
-#include "tests/sdk/propagation/http/relay.h"
 #include "tests/server/seata/cluster.h"
+#include "tests/support/tcp_proxy.h"
 
 namespace vow::seata_client {
 namespace {
 
-// Each node advertises a relay as its client address, so that forwarded calls pass through the relay.
-class ClientPortRelays {
+// Each node advertises a proxy as its client address, so that forwarded calls pass through the proxy.
+class ClientPortProxies {
  protected:
-  ClientPortRelays() {
+  ClientPortProxies() {
     for (std::atomic<std::uint16_t>& target : targets_)
-      relays_.emplace_back([&target](int) { return testing::Relay::Route{.port = target}; });
+      proxies_.emplace_back([&target](int) { return testing::TcpProxy::Route{.port = target}; });
   }
 
   std::array<std::atomic<std::uint16_t>, 3> targets_{};
-  std::deque<testing::Relay> relays_;
+  std::deque<testing::TcpProxy> proxies_;
 };
 
 // Kills the leader after it has applied a record, and before the follower gets the response.
-class SeataLostResponse : public ::testing::Test, protected ClientPortRelays, protected Application {
+class SeataLostResponse : public ::testing::Test, protected ClientPortProxies, protected Application {
  protected:
   SeataLostResponse()
       : Application(3, {}, [this](std::size_t node) {
           return std::vector<std::string>{
-              fmt::format("--client.advertise=127.0.0.1:{}", relays_[node].port())};
+              fmt::format("--client.advertise=127.0.0.1:{}", proxies_[node].port())};
         }) {
     for (std::size_t node = 0; node < targets_.size(); ++node)
       targets_[node] = cluster_.processes().client_port(node);
@@ -38,10 +38,10 @@ class SeataLostResponse : public ::testing::Test, protected ClientPortRelays, pr
   std::int32_t send_and_kill_leader(Client& client, const std::string& request,
                                     const std::function<bool()>& is_applied) {
     const std::size_t leader = cluster_.leader();
-    relays_[leader].drop_responses();
+    proxies_[leader].drop_responses();
     const std::int32_t id = client.send(request);
     EXPECT_TRUE(eventually(is_applied, 5ms));
-    EXPECT_FALSE(client.try_await(id, 0ms)) << "the response bypassed the relay";
+    EXPECT_FALSE(client.try_await(id, 0ms)) << "the response bypassed the proxy";
     cluster_.processes().kill(leader);
     return id;
   }
@@ -132,7 +132,7 @@ TEST_F(SeataLostResponse, ToFinish) {
   const std::int32_t request = initiator_->send(body::commit(xid));
   const Message command = participant_->next_command();
   const std::size_t leader = cluster_.leader();
-  relays_[leader].drop_responses();
+  proxies_[leader].drop_responses();
   participant_->confirm(command);
   ASSERT_TRUE(eventually([&] { return cluster_.count("committing") == 0; }, 5ms));
   cluster_.processes().kill(leader);

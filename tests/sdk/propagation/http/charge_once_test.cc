@@ -14,13 +14,13 @@
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/propagation/http/db_inspector.h"
 #include "tests/sdk/propagation/http/payments.h"
-#include "tests/sdk/propagation/http/relay.h"
 #include "tests/support/child_process.h"
+#include "tests/support/tcp_proxy.h"
 
 namespace vow::poco {
 namespace {
 
-using testing::Relay;
+using testing::TcpProxy;
 
 class ChargeOnceTest : public sdk::ClusterFixture, public ::testing::WithParamInterface<std::string> {
  protected:
@@ -78,16 +78,16 @@ class ChargeOnceTest : public sdk::ClusterFixture, public ::testing::WithParamIn
 // Retries that reach the same instance.
 
 TEST_P(ChargeOnceTest, RetryDuringFirstRequest) {
-  Relay* relay_ptr = nullptr;
+  TcpProxy* proxy_ptr = nullptr;
   Payments* service = nullptr;
   Payments payments(options("payments"), payments_db_->location(), {.before = [&](int) {
-                      relay_ptr->disconnect_all();
+                      proxy_ptr->disconnect_all();
                       EXPECT_TRUE(eventually([&] { return service->requests() == 2; }));
                     }});
-  Relay relay([&](int) -> Relay::Route { return {.port = payments.port()}; });
-  relay_ptr = &relay;
+  TcpProxy proxy([&](int) -> TcpProxy::Route { return {.port = payments.port()}; });
+  proxy_ptr = &proxy;
   service = &payments;
-  EXPECT_EQ(shop_.run("order", {.retry = retry::never()}, [&](tx& txn) { return order(txn, relay.port()); }),
+  EXPECT_EQ(shop_.run("order", {.retry = retry::never()}, [&](tx& txn) { return order(txn, proxy.port()); }),
             "receipt for order");
   EXPECT_EQ(payments.charges(), 1);
   expect_orders(1);
@@ -95,10 +95,10 @@ TEST_P(ChargeOnceTest, RetryDuringFirstRequest) {
 
 TEST_P(ChargeOnceTest, RetryAfterFirstRequest) {
   Payments payments(options("payments"), payments_db_->location());
-  const Relay relay([&](int i) -> Relay::Route {
+  const TcpProxy proxy([&](int i) -> TcpProxy::Route {
     return {.port = payments.port(), .response_bytes = i == 0 ? 0 : 1U << 20};
   });
-  EXPECT_EQ(shop_.run("order", {.retry = retry::never()}, [&](tx& txn) { return order(txn, relay.port()); }),
+  EXPECT_EQ(shop_.run("order", {.retry = retry::never()}, [&](tx& txn) { return order(txn, proxy.port()); }),
             "receipt for order");
   EXPECT_EQ(payments.requests(), 2);
   EXPECT_EQ(payments.charges(), 1);
@@ -148,9 +148,10 @@ TEST_P(ChargeOnceTest, FirstDeliveryAfterRollback) {
 
 TEST_P(ChargeOnceTest, RollsBackIfEveryResponseIsLost) {
   Payments payments(options("payments"), payments_db_->location());
-  const Relay relay([&](int) -> Relay::Route { return {.port = payments.port(), .response_bytes = 0}; });
+  const TcpProxy proxy(
+      [&](int) -> TcpProxy::Route { return {.port = payments.port(), .response_bytes = 0}; });
   const auto result =
-      shop_.try_run("order", {.retry = retry::never()}, [&](tx& txn) { (void)order(txn, relay.port()); });
+      shop_.try_run("order", {.retry = retry::never()}, [&](tx& txn) { (void)order(txn, proxy.port()); });
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-5021");
   EXPECT_EQ(payments.charges(), 1) << "the service had voted for its work";
@@ -163,18 +164,18 @@ TEST_P(ChargeOnceTest, RollsBackIfEveryResponseIsLost) {
 class BlockedRequestTest : public ChargeOnceTest {
  protected:
   void order_twice(const std::function<Payments::Hooks(std::function<void()> block)>& make_hooks) {
-    Relay* relay_ptr = nullptr;
+    TcpProxy* proxy_ptr = nullptr;
     std::once_flag first;
     Payments payments(options("payments"), payments_db_->location(), make_hooks([&] {
                         std::call_once(first, [&] {
-                          relay_ptr->disconnect_all();
-                          EXPECT_TRUE(eventually([&] { return relay_ptr->responses() >= 1; }));
+                          proxy_ptr->disconnect_all();
+                          EXPECT_TRUE(eventually([&] { return proxy_ptr->responses() >= 1; }));
                         });
                       }));
     const std::uint16_t other_port = start_other_instance();
-    Relay relay([&](int i) -> Relay::Route { return {.port = i == 0 ? payments.port() : other_port}; });
-    relay_ptr = &relay;
-    shop_.run("order", [&](tx& txn) { (void)order(txn, relay.port()); });
+    TcpProxy proxy([&](int i) -> TcpProxy::Route { return {.port = i == 0 ? payments.port() : other_port}; });
+    proxy_ptr = &proxy;
+    shop_.run("order", [&](tx& txn) { (void)order(txn, proxy.port()); });
     expect_orders(1);
   }
 };
@@ -190,13 +191,13 @@ TEST_P(BlockedRequestTest, RetryOnOtherInstanceAfterFirstRequestWrites) {
 TEST_P(ChargeOnceTest, RetryOnOtherInstanceAfterFirstRequest) {
   Payments payments(options("payments"), payments_db_->location());
   const std::uint16_t other_port = start_other_instance();
-  const Relay relay([&](int i) -> Relay::Route {
+  const TcpProxy proxy([&](int i) -> TcpProxy::Route {
     return {.port = i == 0 ? payments.port() : other_port, .response_bytes = i == 0 ? 0 : 1U << 20};
   });
   int attempts = 0;
   shop_.run("order", [&](tx& txn) {
     ++attempts;
-    (void)order(txn, relay.port());
+    (void)order(txn, proxy.port());
   });
   EXPECT_EQ(attempts, 2) << "the other instance has no cached response, so the transaction is retried";
   EXPECT_EQ(payments.charges(), 1);
@@ -252,7 +253,7 @@ class ChainTest : public ChargeOnceTest {
 // The ledger cannot tell the repeated request from that of a second run of the payment service, which may
 // differ. So it does not replay its response.
 TEST_P(ChainTest, LostLedgerResponseRetriesTheTransaction) {
-  const Relay to_ledger([&](int i) -> Relay::Route {
+  const TcpProxy to_ledger([&](int i) -> TcpProxy::Route {
     return {.port = ledger_.port(), .response_bytes = i == 0 ? 0 : 1U << 20};
   });
   Payments payments(options("payments"), payments_db_->location(),
@@ -267,10 +268,10 @@ TEST_P(ChainTest, LostLedgerResponseRetriesTheTransaction) {
 TEST_P(ChainTest, LostMiddleResponseDoesNotRepeatNestedCall) {
   Payments payments(options("payments"), payments_db_->location(),
                     {.after = [&](tx& txn) { book(txn, ledger_.port()); }});
-  const Relay relay([&](int i) -> Relay::Route {
+  const TcpProxy proxy([&](int i) -> TcpProxy::Route {
     return {.port = payments.port(), .response_bytes = i == 0 ? 0 : 1U << 20};
   });
-  shop_.run("order", {.retry = retry::never()}, [&](tx& txn) { (void)order(txn, relay.port()); });
+  shop_.run("order", {.retry = retry::never()}, [&](tx& txn) { (void)order(txn, proxy.port()); });
   EXPECT_EQ(payments.requests(), 2);
   EXPECT_EQ(ledger_.requests(), 1);
   expect_orders(1);
@@ -278,7 +279,8 @@ TEST_P(ChainTest, LostMiddleResponseDoesNotRepeatNestedCall) {
 }
 
 TEST_P(ChainTest, RollsBackIfEveryLedgerResponseIsLost) {
-  const Relay to_ledger([&](int) -> Relay::Route { return {.port = ledger_.port(), .response_bytes = 0}; });
+  const TcpProxy to_ledger(
+      [&](int) -> TcpProxy::Route { return {.port = ledger_.port(), .response_bytes = 0}; });
   Payments payments(options("payments"), payments_db_->location(),
                     {.after = [&](tx& txn) { book(txn, to_ledger.port()); }});
   const auto result =

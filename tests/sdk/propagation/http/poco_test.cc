@@ -7,9 +7,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/sdk/propagation/http/relay.h"
 #include "tests/sdk/propagation/http/two_services.h"
 #include "tests/support/free_ports.h"
+#include "tests/support/tcp_proxy.h"
 
 namespace vow::poco {
 namespace {
@@ -22,9 +22,9 @@ using ::testing::HasSubstr;
 using testing::HTTPServerRequest;
 using testing::HTTPServerResponse;
 using testing::HttpService;
-using testing::Relay;
 using ::testing::SizeIs;
 using ::testing::StartsWith;
+using testing::TcpProxy;
 
 class PocoSendTest : public TwoServices {
  protected:
@@ -71,8 +71,9 @@ TEST_F(PocoSendTest, RegisteredTransactionPassesThroughASeataService) {
 }
 
 TEST_F(PocoSendTest, DoesNotRetryInRegisteredTransaction) {
-  const Relay relay([&](int) -> Relay::Route { return {.port = service_.port(), .response_bytes = 0}; });
-  const auto place = [&](tx& txn) { (void)order(txn, relay.port()); };
+  const TcpProxy proxy(
+      [&](int) -> TcpProxy::Route { return {.port = service_.port(), .response_bytes = 0}; });
+  const auto place = [&](tx& txn) { (void)order(txn, proxy.port()); };
   EXPECT_THROW(shop_.run("order", {.retry = retry::never(), .registered = true}, place), rolled_back);
   EXPECT_EQ(requests_, 1);
   expect_orders(0);
@@ -103,13 +104,13 @@ TEST_F(PocoSendTest, RetryKeepsHeadersAndBody) {
     bodies.emplace_back(std::istreambuf_iterator<char>(request.stream()), std::istreambuf_iterator<char>());
     serve(payments_, "pay", request, response, [&](tx& txn) { return pay(txn); });
   });
-  const Relay relay([&](int i) -> Relay::Route {
+  const TcpProxy proxy([&](int i) -> TcpProxy::Route {
     return {.port = service.port(), .response_bytes = i == 0 ? 0 : 1U << 20};
   });
   HTTPRequest request = post();
   request.set("traceparent", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01");
   shop_.run("order", [&](tx& txn) {
-    HTTPClientSession payments("127.0.0.1", relay.port());
+    HTTPClientSession payments("127.0.0.1", proxy.port());
     (void)send(txn, payments, request, "amount=10");
   });
   EXPECT_THAT(traces, AllOf(SizeIs(2), Each("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")));
@@ -122,13 +123,13 @@ TEST_F(PocoSendTest, RetryKeepsHeadersAndBody) {
 
 TEST_F(PocoSendTest, RetriesLostResponseAndExecutesOnce) {
   for (const std::size_t delivered_bytes : {std::size_t{0}, std::size_t{20}}) {
-    const Relay relay([&](int i) -> Relay::Route {
+    const TcpProxy proxy([&](int i) -> TcpProxy::Route {
       return {.port = service_.port(), .response_bytes = i == 0 ? delivered_bytes : 1U << 20};
     });
     const int before = payments_made_;
-    const std::string receipt = shop_.run("order", [&](tx& txn) { return order(txn, relay.port()).body; });
+    const std::string receipt = shop_.run("order", [&](tx& txn) { return order(txn, proxy.port()).body; });
     EXPECT_EQ(receipt, "receipt " + std::to_string(before + 1));
-    EXPECT_EQ(relay.connections(), 2);
+    EXPECT_EQ(proxy.connections(), 2);
     EXPECT_EQ(payments_made_, before + 1);
   }
   expect_orders(2);
@@ -139,11 +140,11 @@ TEST_F(PocoSendTest, RetriesTruncatedResponse) {
   const HttpService service([&](HTTPServerRequest& request, HTTPServerResponse& response) {
     serve(payments_, "pay", request, response, [&](tx& txn) { return (void)pay(txn), long_body; });
   });
-  const Relay relay([&](int i) -> Relay::Route {
+  const TcpProxy proxy([&](int i) -> TcpProxy::Route {
     return {.port = service.port(), .response_bytes = i == 0 ? 5'000U : 1U << 20};
   });
-  EXPECT_EQ(shop_.run("order", [&](tx& txn) { return order(txn, relay.port()).body; }), long_body);
-  EXPECT_EQ(relay.connections(), 2);
+  EXPECT_EQ(shop_.run("order", [&](tx& txn) { return order(txn, proxy.port()).body; }), long_body);
+  EXPECT_EQ(proxy.connections(), 2);
   expect_orders(1);
 }
 
@@ -152,10 +153,10 @@ TEST_F(PocoSendTest, RetriesStalledResponse) {
   const HttpService service([&](HTTPServerRequest& request, HTTPServerResponse& response) {
     serve(payments_, "pay", request, response, [&](tx& txn) { return (void)pay(txn), long_body; });
   });
-  const Relay relay([&](int i) -> Relay::Route {
+  const TcpProxy proxy([&](int i) -> TcpProxy::Route {
     return {.port = service.port(), .response_bytes = i == 0 ? 5'000U : 1U << 20, .hang = true};
   });
-  HTTPClientSession payments("127.0.0.1", relay.port());
+  HTTPClientSession payments("127.0.0.1", proxy.port());
   payments.setKeepAlive(true);
   payments.setTimeout(Poco::Timespan(2, 0));
   for (int i = 0; i < 2; ++i) {
@@ -164,13 +165,13 @@ TEST_F(PocoSendTest, RetriesStalledResponse) {
       EXPECT_EQ(send(txn, payments, post()).body, long_body);
     });
   }
-  EXPECT_EQ(relay.connections(), 2) << "the second connection must be reused";
+  EXPECT_EQ(proxy.connections(), 2) << "the second connection must be reused";
   expect_orders(2);
 }
 
 TEST_F(PocoSendTest, ReconnectsAfterConnectionCloses) {
-  Relay relay([&](int) -> Relay::Route { return {.port = service_.port()}; });
-  HTTPClientSession payments("127.0.0.1", relay.port());
+  TcpProxy proxy([&](int) -> TcpProxy::Route { return {.port = service_.port()}; });
+  HTTPClientSession payments("127.0.0.1", proxy.port());
   payments.setKeepAlive(true);
   const auto order_once = [&] {
     shop_.run("order", [&](tx& txn) {
@@ -180,25 +181,26 @@ TEST_F(PocoSendTest, ReconnectsAfterConnectionCloses) {
   };
   order_once();
   order_once();
-  EXPECT_EQ(relay.connections(), 1);
-  relay.disconnect_all();
+  EXPECT_EQ(proxy.connections(), 1);
+  proxy.disconnect_all();
   order_once();
-  EXPECT_EQ(relay.connections(), 2);
+  EXPECT_EQ(proxy.connections(), 2);
   expect_orders(3);
 }
 
 TEST_F(PocoSendTest, RollsBackIfEveryResponseIsLost) {
-  const Relay relay([&](int) -> Relay::Route { return {.port = service_.port(), .response_bytes = 0}; });
+  const TcpProxy proxy(
+      [&](int) -> TcpProxy::Route { return {.port = service_.port(), .response_bytes = 0}; });
   const auto result =
-      shop_.try_run("order", {.retry = retry::never()}, [&](tx& txn) { (void)order(txn, relay.port()); });
+      shop_.try_run("order", {.retry = retry::never()}, [&](tx& txn) { (void)order(txn, proxy.port()); });
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-5021");
   EXPECT_EQ(result.error().outcome(), outcome::rolled_back);
   EXPECT_TRUE(result.error().retryable());
   EXPECT_THAT(result.error().what(),
-              HasSubstr("POST http://127.0.0.1:" + std::to_string(relay.port()) + "/pay"));
+              HasSubstr("POST http://127.0.0.1:" + std::to_string(proxy.port()) + "/pay"));
   EXPECT_THAT(result.error().what(), HasSubstr("after 3 attempts"));
-  EXPECT_EQ(relay.connections(), 3);
+  EXPECT_EQ(proxy.connections(), 3);
   EXPECT_EQ(payments_made_, 1) << "the service had voted";
   expect_orders(0);
 }

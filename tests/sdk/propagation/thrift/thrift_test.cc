@@ -20,9 +20,9 @@
 
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
-#include "tests/sdk/propagation/http/relay.h"
 #include "tests/sdk/tracing/recording_tracer.h"
 #include "tests/support/free_ports.h"
+#include "tests/support/tcp_proxy.h"
 
 namespace vow::thrift {
 namespace {
@@ -36,7 +36,7 @@ using payments::PayRequest;
 using payments::PayResponse;
 using ::testing::AllOf;
 using ::testing::HasSubstr;
-using testing::Relay;
+using testing::TcpProxy;
 
 // A Thrift server that listens until it is destroyed.
 class Server {
@@ -152,24 +152,24 @@ TEST_F(ThriftTest, BothServicesCommit) {
 
 TEST_F(ThriftTest, RetriesLostResponseAndExecutesOnce) {
   for (const std::size_t delivered_bytes : {std::size_t{0}, std::size_t{20}}) {
-    const Relay relay([&](int i) -> Relay::Route {
+    const TcpProxy proxy([&](int i) -> TcpProxy::Route {
       return {.port = server_.port(), .response_bytes = i == 0 ? delivered_bytes : 1U << 20};
     });
     const int before = payments_made_;
-    PaymentsClient payments = make_client(relay.port());
+    PaymentsClient payments = make_client(proxy.port());
     EXPECT_EQ(shop_.run("order", [&](tx& txn) { return order(txn, payments).receipt; }),
               "receipt " + std::to_string(before + 1));
-    EXPECT_EQ(relay.connections(), 2);
+    EXPECT_EQ(proxy.connections(), 2);
     EXPECT_EQ(payments_made_, before + 1);
   }
   expect_orders(2);
 }
 
 TEST_F(ThriftTest, RetriesStalledResponse) {
-  const Relay relay([&](int i) -> Relay::Route {
+  const TcpProxy proxy([&](int i) -> TcpProxy::Route {
     return {.port = server_.port(), .response_bytes = i == 0 ? 20U : 1U << 20, .hang = true};
   });
-  PaymentsClient payments = make_client(relay.port());
+  PaymentsClient payments = make_client(proxy.port());
   const std::string receipt = shop_.run("order", [&](tx& txn) {
     return order(txn, payments, {.timeout = 300ms, .retry = retry::exponential(20)}).receipt;
   });
@@ -178,29 +178,29 @@ TEST_F(ThriftTest, RetriesStalledResponse) {
 }
 
 TEST_F(ThriftTest, ReconnectsAfterConnectionCloses) {
-  Relay relay([&](int) -> Relay::Route { return {.port = server_.port()}; });
-  PaymentsClient payments = make_client(relay.port());
+  TcpProxy proxy([&](int) -> TcpProxy::Route { return {.port = server_.port()}; });
+  PaymentsClient payments = make_client(proxy.port());
   shop_.run("order", [&](tx& txn) { (void)order(txn, payments); });
-  relay.disconnect_all();
+  proxy.disconnect_all();
   shop_.run("order", {.retry = retry::never()}, [&](tx& txn) { (void)order(txn, payments); });
-  EXPECT_EQ(relay.connections(), 2);
+  EXPECT_EQ(proxy.connections(), 2);
   expect_orders(2);
 }
 
 TEST_F(ThriftTest, RollsBackIfEveryResponseIsLost) {
-  const Relay relay([&](int) -> Relay::Route { return {.port = server_.port(), .response_bytes = 0}; });
-  const error failure = order_error(relay.port());
+  const TcpProxy proxy([&](int) -> TcpProxy::Route { return {.port = server_.port(), .response_bytes = 0}; });
+  const error failure = order_error(proxy.port());
   EXPECT_EQ(failure.code(), "VOW-5021");
   EXPECT_TRUE(failure.retryable());
-  EXPECT_THAT(failure.what(), AllOf(HasSubstr(std::to_string(relay.port())), HasSubstr("after 3 attempts")));
-  EXPECT_EQ(relay.connections(), 3);
+  EXPECT_THAT(failure.what(), AllOf(HasSubstr(std::to_string(proxy.port())), HasSubstr("after 3 attempts")));
+  EXPECT_EQ(proxy.connections(), 3);
   EXPECT_EQ(payments_made_, 1) << "the service had voted";
   expect_orders(0);
 }
 
 TEST_F(ThriftTest, StopsRetryingAtDeadline) {
-  const Relay silent(
-      [&](int) -> Relay::Route { return {.port = server_.port(), .response_bytes = 0, .hang = true}; });
+  const TcpProxy silent(
+      [&](int) -> TcpProxy::Route { return {.port = server_.port(), .response_bytes = 0, .hang = true}; });
   const auto result = shop_.try_run("order", {.timeout = 3s, .retry = retry::never()}, [&](tx& txn) {
     PaymentsClient payments = make_client(silent.port());
     try {

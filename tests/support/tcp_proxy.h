@@ -22,7 +22,7 @@
 
 namespace vow::testing {
 
-class Relay {
+class TcpProxy {
  public:
   // Behaviour of one connection.
   struct Route {
@@ -38,19 +38,19 @@ class Relay {
   // partition.
   using StallPolicy = std::function<std::function<bool()>(std::uint16_t caller)>;
 
-  explicit Relay(Router router, StallPolicy stall_policy = {})
+  explicit TcpProxy(Router router, StallPolicy stall_policy = {})
       : router_(std::move(router)),
         stall_policy_(std::move(stall_policy)),
         server_(new Factory(*this), threads_, socket_, new Poco::Net::TCPServerParams) {
     server_.start();
   }
-  ~Relay() {
+  ~TcpProxy() {
     stopping_ = true;
     server_.stop();
     threads_.joinAll();
   }
-  Relay(const Relay&) = delete;
-  Relay& operator=(const Relay&) = delete;
+  TcpProxy(const TcpProxy&) = delete;
+  TcpProxy& operator=(const TcpProxy&) = delete;
 
   [[nodiscard]] std::uint16_t port() const { return socket_.address().port(); }
   // Discards all further responses, while requests still arrive.
@@ -72,21 +72,21 @@ class Relay {
 
   class Connection final : public Poco::Net::TCPServerConnection {
    public:
-    Connection(const Socket& from, Relay& relay) : TCPServerConnection(from), relay_(relay) {}
-    void run() override { relay_.forward(socket()); }
+    Connection(const Socket& from, TcpProxy& proxy) : TCPServerConnection(from), proxy_(proxy) {}
+    void run() override { proxy_.forward(socket()); }
 
    private:
-    Relay& relay_;
+    TcpProxy& proxy_;
   };
   class Factory final : public Poco::Net::TCPServerConnectionFactory {
    public:
-    explicit Factory(Relay& relay) : relay_(relay) {}
+    explicit Factory(TcpProxy& proxy) : proxy_(proxy) {}
     Poco::Net::TCPServerConnection* createConnection(const Socket& from) override {
-      return new Connection(from, relay_);
+      return new Connection(from, proxy_);
     }
 
    private:
-    Relay& relay_;
+    TcpProxy& proxy_;
   };
 
   void forward(Socket& caller) {
