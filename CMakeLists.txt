@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(Vow VERSION 0.2.0 LANGUAGES C CXX)
+project(Vow VERSION 0.3.0 LANGUAGES C CXX)
 
 # A project that embeds Vow gets only the participant SDK by default; see docs/develop/cpp/linking.md.
 include(CMakeDependentOption)

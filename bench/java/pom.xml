@@ -4,7 +4,7 @@
   <parent>
     <groupId>invalid.vow</groupId>
     <artifactId>vow-parent</artifactId>
-    <version>0.2.0</version>
+    <version>0.3.0</version>
     <relativePath>../../participant-sdk/java</relativePath>
   </parent>
   <artifactId>vow-bench</artifactId>

@@ -5,7 +5,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(drogon_shop LANGUAGES CXX)
 
-find_package(Vow 0.2 REQUIRED COMPONENTS sqlite)
+find_package(Vow 0.3 REQUIRED COMPONENTS sqlite)
 find_package(Drogon REQUIRED CONFIG)
 
 add_executable(shop shop.cc)

@@ -5,7 +5,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(grpc_shop LANGUAGES CXX)
 
-find_package(Vow 0.2 REQUIRED COMPONENTS grpc sqlite)
+find_package(Vow 0.3 REQUIRED COMPONENTS grpc sqlite)
 find_package(Protobuf REQUIRED)
 find_program(GRPC_CPP_PLUGIN grpc_cpp_plugin REQUIRED)
 

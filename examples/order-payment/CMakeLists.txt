@@ -5,7 +5,7 @@
 cmake_minimum_required(VERSION 3.25)
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   project(order-payment LANGUAGES CXX)
-  find_package(Vow 0.2 REQUIRED COMPONENTS poco postgres mysql sqlite relay)
+  find_package(Vow 0.3 REQUIRED COMPONENTS poco postgres mysql sqlite relay)
 endif()
 
 # Code shared by the services.

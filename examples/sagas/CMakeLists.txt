@@ -5,7 +5,7 @@
 cmake_minimum_required(VERSION 3.25)
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   project(sagas LANGUAGES CXX)
-  find_package(Vow 0.2 REQUIRED)
+  find_package(Vow 0.3 REQUIRED)
 endif()
 find_package(Poco REQUIRED COMPONENTS Foundation JSON)
 

@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>invalid.vow</groupId>
   <artifactId>vow-parent</artifactId>
-  <version>0.2.0</version>
+  <version>0.3.0</version>
   <packaging>pom</packaging>
   <name>Vow SDK for Java</name>
   <description>Distributed transactions, messages and sagas for JDBC and Spring Boot applications</description>

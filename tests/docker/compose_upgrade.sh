@@ -19,10 +19,9 @@ nodes_run() { # VERSION
 # would be 1 before the new agent has been scraped, and 2 afterwards.
 has_one_since_runbook() { query_equals "sum($1 and timestamp($1) > $runbook_end)" 1; } # SELECTOR
 
-replace_release() { # TREE IMAGE VERSION NAME_OF_THE_AGENT
+replace_release() { # TREE IMAGE VERSION
   local before
   switch_to "$1" "$2"
-  services=("${services[@]:0:8}" "$4" couriers orders prometheus)
   runbook Compose docs/operate/runbooks/upgrade.md
   runbook_end=$(date +%s.%N)
 
@@ -41,15 +40,14 @@ test_upgrade() {
   compose_file=$work/docker/compose.yaml
   switch_to "$previous_tree" "vow:$previous_version"
   export SHOP_IMAGE=vow-shop:$previous_version
-  services=("${services[@]:0:8}" relay couriers orders prometheus)
   compose up -d --wait "${services[@]}" >/dev/null || die "compose up of $previous_version: $(tail -n 5 "$work/compose.txt")"
   stock_shop
   start_customers
   check "orders are placed on $previous_version" within 30 has_placed 50
 
-  replace_release . vow "$version" agent
-  replace_release "$previous_tree" "vow:$previous_version" "$previous_version" relay
-  replace_release . vow "$version" agent
+  replace_release . vow "$version"
+  replace_release "$previous_tree" "vow:$previous_version" "$previous_version"
+  replace_release . vow "$version"
   check "the upgrade is finalized" reports "cannot be undone" cli cluster finalize --reason test
   check "the agent serves payments" within 30 has_one_since_runbook 'vow_agent_serving{resource="payments-db"}'
 

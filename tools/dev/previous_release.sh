@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # Builds the previous release in build/previous, from the repository's history. The tests of upgrades start from it.
 
-previous_version=0.1.0
-previous_commit=2551e29f573146ce1e8bd3333a86ecfa7b120db2
+previous_version=0.2.0
+previous_commit=a6f7b76f3a29dba297b7eba92cad2bf5519f8880
 previous_tree=$PWD/build/previous
 
 need_previous_sources() {
@@ -16,10 +16,11 @@ need_previous_sources() {
   echo "$previous_commit" >"$previous_tree/commit"
 }
 
+# The build is unoptimized, which takes a fifth of the time. The upgrade runs under a light load.
 need_previous_cpp_programs() {
   need_previous_sources
   info "building release $previous_version"
-  (cd "$previous_tree" && VOW_WERROR=OFF build release vow conformance_bank) ||
+  (cd "$previous_tree" && VOW_WERROR=OFF build dev vow conformance_bank) ||
     die "cannot build release $previous_version; see the errors above"
 }
 

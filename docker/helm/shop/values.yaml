@@ -1,6 +1,6 @@
 images:
-  shop: vow-shop:0.2.0
-  vow: vow:0.2.0
+  shop: vow-shop:0.3.0
+  vow: vow:0.3.0
   postgres: postgres:15-bookworm
   mariadb: mariadb:10.11
   pullPolicy: IfNotPresent

@@ -5,7 +5,7 @@
 cmake_minimum_required(VERSION 3.25)
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   project(bank_asio LANGUAGES CXX)
-  find_package(Vow 0.2 REQUIRED COMPONENTS postgres mysql)
+  find_package(Vow 0.3 REQUIRED COMPONENTS postgres mysql)
 endif()
 find_package(Boost 1.74 REQUIRED CONFIG)
 find_package(Poco REQUIRED COMPONENTS Foundation JSON)

@@ -4,7 +4,7 @@
   <parent>
     <groupId>invalid.vow</groupId>
     <artifactId>vow-parent</artifactId>
-    <version>0.2.0</version>
+    <version>0.3.0</version>
   </parent>
   <artifactId>vow-tests</artifactId>
   <description>Tests with real frameworks, databases and a coordinator</description>

@@ -9,7 +9,7 @@ install_previous_release() {
   prepare_installation '{suspend: true, maxAge: 24h}'
   runbook docs/operate/runbooks/install.md "Install the chart"
   install_shop
-  runbook docker/helm/shop/README.md "Start the relay"
+  start_agent
 }
 
 nodes_run() { # IMAGE
@@ -38,10 +38,7 @@ scenario_upgrade() {
   tag=${VOW_IMAGE##*:} runbook $upgrade_page Helm
   check_release "$VOW_IMAGE" "after the second upgrade"
   check "the upgrade is finalized" prints "cannot be undone" admin vow cluster finalize --reason test
-
-  upgrade --set agent.config.databases.payments-db.serve=true --wait \
-    --set-json 'grants.cert:relay={"roles": ["initiator", "participant"], "serves": ["payments-db"], "uses": ["relay/payments-db"]}'
-  check "the former relay serves payments" within 60 prints 'vow_agent_serving{resource="payments-db"} 1' \
+  check "the agent serves payments" within 60 prints 'vow_agent_serving{resource="payments-db"} 1' \
     kubectl exec deploy/vow-agent -- curl --silent http://127.0.0.1:7490/metrics
 
   helm upgrade shop docker/helm/shop --reuse-values --set "images.vow=$VOW_IMAGE,images.shop=$SHOP_IMAGE" --wait --timeout 10m \

@@ -53,13 +53,12 @@ class Pipeline:
             relay.configure(self._urls(), *self._routes)
             relay.start()
 
-    def replace_with_agent(self, relay, served):
-        """Restarts a relay as an agent of this release. Its file changes only if it is to serve some resources."""
+    def replace_with_agent(self, relay, served, vow):
+        """Restarts a relay from the binary `vow`, as an agent that also serves some of the resources."""
         self.kill(relay)
-        if served:
-            databases = {name: {"url": url, "serve": name in served} for name, url in self._urls().items()}
-            relay.configure(databases, *self._routes)
-        relay.deploy()
+        databases = {name: {"url": url, "serve": name in served} for name, url in self._urls().items()}
+        relay.configure(databases, *self._routes)
+        relay.deploy((vow, "agent"))
 
     def busiest_relay(self):
         """Returns the relay that is active for most databases, once all of them deliver."""

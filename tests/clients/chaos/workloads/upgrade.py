@@ -1,6 +1,7 @@
 """A rolling upgrade from the previous release, under the transfers of `bank` and `messages`."""
 import dataclasses
 import itertools
+import json
 import signal
 
 from chaos.faults import FAULTS, kill_during_commit
@@ -11,13 +12,13 @@ from chaos.workloads.messages import Messages
 from conformance.program import Program
 from conformance.sdks import CPP, GO, JAVA, PYTHON, TYPESCRIPT
 from processes import BUILD, ROOT, wait_until
-from servers import SERVICE, VOW, Node, output_of
+from servers import VOW, Node, output_of
 
 # tools/dev/previous_release.sh builds these.
 PREVIOUS = ROOT / "build/previous"
-PREVIOUS_VOW = PREVIOUS / "build/release/coordinator/cli/vow"
+PREVIOUS_VOW = PREVIOUS / "build/dev/cli/vow"
 PREVIOUS_COMMANDS = {
-    CPP: (PREVIOUS / "build/release/tests/clients/conformance/conformance_bank",),
+    CPP: (PREVIOUS / "build/dev/tests/clients/conformance/conformance_bank",),
     PYTHON: ("env", f"PYTHONPATH={PREVIOUS}/participant-sdk/python/src", BUILD / "venv/bin/python",
              PREVIOUS / "participant-sdk/python/conformance/main.py"),
     GO: (PREVIOUS / "build/clients/conformance-go",),
@@ -34,17 +35,20 @@ class Upgrade(Messages):
 
     defaults = {"rate": 30, "max_pause": 3, "seconds": 0, "faults": [fault for fault in FAULTS if fault.name in FAULT_NAMES]}
     vow = PREVIOUS_VOW
-    relay_command = (PREVIOUS_VOW, "relay")
+    relay_command = (PREVIOUS_VOW, "agent")
 
     def __init__(self, sandbox, options):
         super().__init__(sandbox, options)
         self.checkers += (self.pauses,)
         self._cluster = self.system.cluster
+        self._previous_version = supported_version(PREVIOUS_VOW)
         self._backup = sandbox.directory() / "backup"
         self._pauses = []  # for each replaced node: a description, the longest pause of all commits, and that of one SDK
 
         for service in self._services:
             self._add_process(service, service.sdk)
+        for relay in self._pipeline.relays:
+            self._serve(relay, PREVIOUS_VOW)
 
     def next_operation(self, chooser):
         workload = Messages if chooser.random() < PUBLISHING_SHARE else Bank
@@ -67,25 +71,24 @@ class Upgrade(Messages):
 
         self._cluster.vow("backup", "save", self._backup)
         yield from self._replace_nodes(VOW)
-        yield self._replace_relay(first_relay, serves=False)
+        yield self._bind_outboxes()
+        yield self._replace_agent(first_relay, VOW)
         yield self._replace_processes(second_processes, CURRENT_SDKS)
-        yield self._replace_relay(first_relay, serves=True)
 
         yield from self._replace_nodes(PREVIOUS_VOW)
         yield self._replace_processes(second_processes, PREVIOUS_SDKS)
         yield self._replace_processes(second_processes, CURRENT_SDKS)
+        yield self._replace_agent(first_relay, PREVIOUS_VOW)
+        yield self._add_stateless_processes()
 
         yield from self._replace_nodes(VOW)
         yield self._finalize()
-        yield self._add_stateless_processes()
-        yield self._replace_relay(second_relay, serves=True)
+        yield self._replace_agent(second_relay, VOW)
+        yield self._replace_agent(first_relay, VOW)
         yield self._replace_processes(self._services, CURRENT_SDKS)
         self._restore_backup()
 
     def _place(self, sdks, servers):
-        for server in servers:
-            if server.name == "mysql":  # The previous Go SDK needs this, although its documentation does not say so.
-                server.query("mysql", f"GRANT SESSION_VARIABLES_ADMIN ON *.* TO '{SERVICE}'")
         return [(PREVIOUS_SDKS[sdk], server) for server in servers for sdk in sdks]
 
     def _choose_participants(self, chooser, services):
@@ -106,7 +109,10 @@ class Upgrade(Messages):
     def _expect_failed_finalization(self, vow):
         if vow == VOW:  # At least one node still has the previous release.
             self._cluster.vow("cluster", "finalize", "--reason", "too early", exit_codes=(0, 1))
-            assert self._cluster.get("/v1/cluster/versions")["cluster_version"] == 1, "a mixed cluster was finalized"
+            assert self._cluster_version() == self._previous_version, "a mixed cluster was finalized"
+
+    def _cluster_version(self):
+        return self._cluster.get("/v1/cluster/versions")["cluster_version"]
 
     def _replace_node(self, node, vow):
         role = "leader" if node.is_leader() else "follower"
@@ -137,14 +143,19 @@ class Upgrade(Messages):
 
         return longest_gap(itertools.chain(*ends.values())), max(map(longest_gap, ends.values()))
 
-    def _replace_relay(self, relay, serves):
-        description = f"the replacement of a relay with an agent that {'serves' if serves else 'only relays'}"
-        self._history.report(description)
+    def _bind_outboxes(self):
+        self._history.report("the binding of the outboxes")
+        for service in self._publishers:
+            self._cluster.vow("outbox", "bind", "--db", service.database.url, "--reason", "upgrade")
 
+    def _replace_agent(self, relay, vow):
+        self._history.report(f"the replacement of an agent with the {release_of(vow)} release")
+        self._serve(relay, vow)
+
+    def _serve(self, relay, vow):
         served = [service.name for server in self.system.agent_servers() for service in self.system.services_on(server)]
-        self._pipeline.replace_with_agent(relay, served if serves else [])
-        if serves:
-            relay.wait_until_serving(*served)
+        self._pipeline.replace_with_agent(relay, served, vow)
+        relay.wait_until_serving(*served)
 
     def _replace_processes(self, processes, sdks):
         """Kills each process, if possible while a branch is prepared, which the other release must then finish."""
@@ -160,10 +171,16 @@ class Upgrade(Messages):
 
     def _finalize(self):
         self._history.report("the finalization")
-        assert "upgrade_not_finalized" in str(self._cluster.get("/v1/status")["findings"])
-        self._cluster.vow("cluster", "finalize", "--reason", "test")
-        assert self._cluster.get("/v1/cluster/versions")["cluster_version"] == 2
+        version = supported_version(VOW)
+        is_raised = version > self._previous_version
+        assert ("upgrade_not_finalized" in str(self._cluster.get("/v1/status")["findings"])) == is_raised
 
+        self._cluster.vow("cluster", "finalize", "--reason", "test")
+        assert self._cluster_version() == version
+        if is_raised:
+            self._expect_failed_rollback()
+
+    def _expect_failed_rollback(self):
         # The leader has the new version in its log, whereas a follower may still lack it.
         node = self._cluster.leader()
         node.process.kill()
@@ -189,7 +206,7 @@ class Upgrade(Messages):
         node.spawn(self.system.sandbox, data)
         wait_until("the restored node is the leader", node.is_leader)
         assert node.get("/v1/cluster")["cluster_id"] == self._cluster.get("/v1/cluster")["cluster_id"]
-        assert node.get("/v1/cluster/versions")["cluster_version"] == 1, "the restore has changed the cluster version"
+        assert node.get("/v1/cluster/versions")["cluster_version"] == self._previous_version, "the cluster version has changed"
         assert "token:bank" in str(node.get("/v1/grants")), "the backup has lost a grant"
         node.process.kill()
 
@@ -207,6 +224,10 @@ class Upgrade(Messages):
         return super().statistics(history) | {
             "replacement_pauses_s": [round(pause, 2) for _, pause, _ in self._pauses],
             "replacement_pauses_of_one_sdk_s": [round(pause, 2) for _, _, pause in self._pauses]}
+
+
+def supported_version(vow):
+    return json.loads(output_of(vow, "version", "-o", "json"))["supported_version"]
 
 
 def release_of(binary_or_sdks):
