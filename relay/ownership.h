@@ -1,5 +1,12 @@
-// Decides whether a relay's cluster may deliver an outbox, and reports conflicts to that cluster. outbox/binding.h
-// explains the problem.
+// Decides whether a relay's cluster may deliver an outbox.
+//
+// The relays' lock excludes only those of one cluster. A staging relay with production's URL gets that lock from
+// staging, and would send production's messages to staging's sinks and delete them. So an outbox records its cluster
+// (outbox/binding.h), and the relays of any other are rejected. A rejected relay reports the conflict to its own
+// cluster, and leaves a note in the database, from which the owner's relay reports it too.
+//
+// An outbox without a record is not necessarily free, because relays of 0.2.0 write none. A relay binds it only if its
+// messages and its agents' registrations show no other cluster. If it has had a relay, they must show this one.
 #pragma once
 
 #include <cstdint>

@@ -8,11 +8,16 @@
 //                       writes have failed for 5 s, the table ID has changed, or it is a replica
 //
 // In the wrong database, a prepared branch is missing, and so looks as if it had been rolled back. An agent with a
-// wrong URL would confirm such rollbacks, while the real branches kept their locks unnoticed. Each scan therefore
-// carries the database's table ID, and the agent announces the resource only to the clusters that have accepted it.
+// wrong URL would confirm such rollbacks, while the real branches kept their locks unnoticed. Two rules prevent that.
+// Both use the table ID, a random number in Vow's tables that identifies a database.
 //
-// Each database has its own threads and connections, so its failure delays no other. finish_branch.cc executes the
-// leader's commands, and scans.cc obtains the acceptance.
+// First, each scan of the prepared branches carries that ID. The leader compares it with the one that it knows for the
+// resource, and the agent announces the resource only to the clusters that have accepted it (scans.cc). But a leader
+// that knows no ID yet accepts any. So second, the agent confirms a command for a missing branch only if it finds the
+// branch's marker, or if the leader states that the resource's services have the same ID (finish_branch.cc).
+//
+// Even an unusable database has its orphaned branches finished, unless it is a replica. Each database has its
+// own threads and connections, so its failure delays no other.
 #pragma once
 
 #include <atomic>

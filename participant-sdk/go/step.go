@@ -10,8 +10,12 @@ package vow
 //
 // The rule is that each step has one row in vow_branch, which changes in the same local transaction as the callback's
 // work. An execution inserts the row first. If it exists, the callback does not run, and the row supplies the earlier
-// output or refusal. A compensation runs its callback only if the row says that the step has committed, and leaves
-// it cancelled in any case, which refuses a late execution. A plain step has no database, and gets none of this.
+// output or refusal. A refusal rolls that transaction back, so a second one records it. A compensation runs its
+// callback if the row says that the step has committed, and leaves the row cancelled, which refuses a late execution.
+//
+// There are three exceptions. A step that an operator has completed by hand is compensated without such a row. If the
+// row cannot show what happened, because it is lost or the callback has ended the transaction itself, the command fails
+// and changes nothing. A plain step has no database, and gets none of this.
 
 import (
 	"cmp"

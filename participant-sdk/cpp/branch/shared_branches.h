@@ -1,20 +1,22 @@
-// Branches shared by several calls of one transaction. Each call continues the same local transaction, and
-// the coordinator requests the prepare at commit time.
+// Keeps a branch open between the calls that one transaction makes to this process.
 //
-//            first call              call served            prepare, rollback or expiry
-//    (none) ────────────▶ in use ─────────────────▶ idle ───────────────────────────────▶ (none)
+// A call normally prepares its own branch. A second call would then not see the first one's writes, and would wait for
+// its row locks until the deadline. So shared calls continue one local transaction, and the coordinator requests the
+// prepare at commit time. This class is the table of those branches, and gives each to one thread at a time.
+//
+//            first call              call served            prepare, rollback or cleanup
+//    (none) ────────────▶ in use ─────────────────▶ idle ────────────────────────────────▶ (none)
 //                          │  ▲       next call       │
 //                          │  └───────────────────────┘
-//                          └──▶ (none), if the call fails
+//                          └──▶ (none), if the call fails and a savepoint cannot undo it
 //
-// Each call has a savepoint, to which an expected error returns. That counts as a served call.
+// An unprepared branch is not replicated. After a leader change or a lost session, nobody sends its rollback, and it
+// would keep its locks. A cleanup thread therefore asks the leader for the outcomes of the idle branches, and rolls back
+// those whose transaction has finished or has passed its deadline.
 //
-// Each call also enlists a receipt, which is a branch without work under the call's own branch name. The
-// commit must list it, so the coordinator detects a call whose response has not reached the initiator.
-//
-// The thread that takes a branch has exclusive use of it. A branch that is dropped unprepared never returns:
-// a later branch with the same name has a different enlistment id, from which the coordinator detects the
-// lost work.
+// Dropping such a branch is always safe. A later branch with the same name has a different enlistment id, from which the
+// coordinator detects the lost work. transaction/called_service.cc has the calls' savepoints, and their receipts, by
+// which the coordinator detects a lost response.
 #pragma once
 
 #include <map>

@@ -24,10 +24,10 @@ class ConnectionErrors {
     last_ = message;
   }
 
+  // Marks the failure that was just recorded as a denial of access.
   void record_denial(const std::string& message, std::uint32_t round) {
     const std::lock_guard lock(mutex_);
     if (denial_.empty()) runtime_.log(log_level::error, message);
-    last_ = message;
     denial_ = message;
     denied_round_ = round;
   }

@@ -151,12 +151,14 @@ void CoordinatorSession::run() {
 }
 
 void CoordinatorSession::begin_session(const std::shared_ptr<Connection>& connection) {
+  // This comes first, because the application's log handler may be slow, and a replaced session soon expires.
+  unclosed_.replace_with(*connection, runtime_.options().call_timeout);
+
   const XidGenerator::Session& session = connection->xids->session();
   runtime_.log(log_level::info,
                fmt::format("session {} with the coordinator at {} (term {})",
                            txn::session_index(session.number), connection->address, session.term.value()));
 
-  unclosed_.replace_with(*connection, runtime_.options().call_timeout);
   poller_.adopt(*connection);
   current_.publish(connection);
   runtime_.on_connected();

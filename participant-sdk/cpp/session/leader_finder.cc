@@ -98,7 +98,7 @@ std::shared_ptr<Connection> LeaderFinder::try_members(const LeaderHints& hints, 
 
   const std::size_t max_attempts = cluster_.endpoints.size() * 2 + 2;
   for (std::size_t i = 0; i < candidates.size() && i < max_attempts && !current_.is_stopped(); ++i) {
-    const Attempt attempt = open_session(candidates[i], round, announce());
+    const Attempt attempt = open_session(candidates[i], round, announce);
     if (attempt.connection) return attempt.connection;
 
     // Follow a redirect next, unless it is unconfirmed and that member was already tried in this round.
@@ -112,12 +112,15 @@ std::shared_ptr<Connection> LeaderFinder::try_members(const LeaderHints& hints, 
 }
 
 LeaderFinder::Attempt LeaderFinder::open_session(const std::string& address, std::uint32_t round,
-                                                 const Announcement& announcement) {
+                                                 const Announce& announce) {
   const auto connection = connect(address, round);
+  if (current_.is_stopped()) return {};
+
+  const wire::OpenSessionRequest request = open_request(announce());
   const auto timeout = runtime_.options().call_timeout;
 
   const Instant sent_at = runtime_.clock().now();
-  const auto opened = connection->client().open_session(open_request(announcement), timeout);
+  const auto opened = connection->client().open_session(request, timeout);
   const Instant now = runtime_.clock().now();
   if (opened) connection->opened = *opened;
 
@@ -136,11 +139,8 @@ LeaderFinder::Attempt LeaderFinder::open_session(const std::string& address, std
   const wire::Error* const rejection = opened ? nullptr : opened.error().server_error();
   const std::string message =
       fmt::format("{}: {}", address, describe_open_error(opened, is_superseded, is_late));
-  if (is_denial(rejection)) {
-    errors_.record_denial(message, round);
-  } else {
-    errors_.record_failure(message);
-  }
+  errors_.record_failure(message);
+  if (is_denial(rejection)) errors_.record_denial(message, round);
 
   // A successor that the monitor has reached takes precedence over the member's hint.
   std::string successor = connection->monitor.successor();

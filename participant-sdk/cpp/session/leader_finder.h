@@ -72,7 +72,7 @@ class LeaderFinder {
   [[nodiscard]] std::shared_ptr<Connection> try_members(const LeaderHints& hints, std::uint32_t round,
                                                         const Announce& announce);
   [[nodiscard]] Attempt open_session(const std::string& address, std::uint32_t round,
-                                     const Announcement& announcement);
+                                     const Announce& announce);
   [[nodiscard]] std::shared_ptr<Connection> connect(const std::string& address, std::uint32_t round);
   [[nodiscard]] wire::OpenSessionRequest open_request(const Announcement& announcement) const;
   // Initializes the connection and this object from a valid response, which arrived at `now`.
