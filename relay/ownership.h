@@ -6,7 +6,8 @@
 // cluster, and leaves a note in the database, from which the owner's relay reports it too.
 //
 // An outbox without a record is not necessarily free, because relays of 0.2.0 write none. A relay binds it only if its
-// messages and its agents' registrations show no other cluster. If it has had a relay, they must show this one.
+// messages and its agents' registrations show no cluster outside the relay's endpoints. If it has had a relay, they
+// must also show a cluster among them.
 #pragma once
 
 #include <cstdint>
