@@ -90,6 +90,36 @@ class ServerDatabase final : public ParticipantDatabase {
     return connection().run(statement).affected_rows;
   }
 
+  void execute_replicated(const std::vector<std::string>& statements,
+                          std::chrono::milliseconds timeout) override {
+    const bool is_postgres = kind() == DatabaseUrl::Kind::postgres;
+
+    sql::connection& conn = connection();
+    session_->set_deadline(std::chrono::steady_clock::now() + timeout);
+    std::string notices;
+    try {
+      conn.run(is_postgres
+                   ? "begin; set local synchronous_commit = on; set local client_min_messages = warning"
+                   : "BEGIN");
+      for (const std::string& statement : statements) conn.run(statement);
+      if (is_postgres) {
+        conn.run_with_notices("commit", notices);
+      } else {
+        conn.run("COMMIT");
+      }
+    } catch (const sql::failure& cause) {
+      const bool has_timed_out = session_->has_timed_out();
+      session_.reset();  // ends the transaction
+      throw std::runtime_error(has_timed_out ? "the commit did not return" : sql::trimmed(cause.what()));
+    }
+    session_->clear_deadline();
+
+    // PostgreSQL reports success with a warning if the wait is cancelled.
+    if (notices.find("SyncRepWaitForLSN") != std::string::npos) {
+      throw std::runtime_error("the wait for a synchronous standby was cancelled");
+    }
+  }
+
   // Locks cannot leak here: they are released with their session or prepared transaction.
   std::vector<std::string> leaked_locks() override { return {}; }
 
@@ -120,33 +150,11 @@ class ServerDatabase final : public ParticipantDatabase {
                   "values ('{}', 'write', 0, 'id', '', 'permanent', 0, 0)",
                   xid);
     const char* const marker_key = is_marker ? "scope = 0 and deadline = 0 and " : "";
-    const bool is_postgres = kind() == DatabaseUrl::Kind::postgres;
 
-    sql::connection& conn = connection();
-    session_->set_deadline(std::chrono::steady_clock::now() + timeout);
-    std::string notices;
-    try {
-      conn.run(is_postgres
-                   ? "begin; set local synchronous_commit = on; set local client_min_messages = warning"
-                   : "BEGIN");
-      conn.run(fmt::format("insert into {} {}", table, row));
-      conn.run(fmt::format("delete from {} where {}xid = '{}' and branch = 'write'", table, marker_key, xid));
-      if (is_postgres) {
-        conn.run_with_notices("commit", notices);
-      } else {
-        conn.run("COMMIT");
-      }
-    } catch (const sql::failure& cause) {
-      const bool has_timed_out = session_->has_timed_out();
-      session_.reset();  // ends the transaction
-      throw std::runtime_error(has_timed_out ? "the commit did not return" : sql::trimmed(cause.what()));
-    }
-    session_->clear_deadline();
-
-    // PostgreSQL reports success with a warning if the wait is cancelled.
-    if (notices.find("SyncRepWaitForLSN") != std::string::npos) {
-      throw std::runtime_error("the wait for a synchronous standby was cancelled");
-    }
+    const std::string insert = fmt::format("insert into {} {}", table, row);
+    const std::string remove =
+        fmt::format("delete from {} where {}xid = '{}' and branch = 'write'", table, marker_key, xid);
+    execute_replicated({insert, remove}, timeout);
   }
 
   // Returns a connection that works for the next minute. Listings can take longer than the adapter's timeout.

@@ -82,6 +82,10 @@ class ParticipantDatabase {
   virtual sql::query_result query(const std::string& statement) = 0;
   // Runs and commits a statement that changes one of Vow's tables. Returns the number of changed rows.
   virtual std::uint64_t execute(const std::string& statement) = 0;
+  // Runs such statements in one transaction. Throws unless the synchronous standbys have its commit within `timeout`,
+  // in which case it may have committed on the primary alone.
+  virtual void execute_replicated(const std::vector<std::string>& statements,
+                                  std::chrono::milliseconds timeout) = 0;
   // Describes locks of Vow that belong to no prepared branch.
   virtual std::vector<std::string> leaked_locks() = 0;
   // Throws unless the connection of finished() and query() leads to a primary that acknowledges a write within

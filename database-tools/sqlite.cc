@@ -6,6 +6,9 @@
 #include <string>
 #include <vector>
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include "common/errors/codes.h"
 #include "database-tools/participant_database.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
@@ -99,6 +102,11 @@ class SqliteDatabase final : public ParticipantDatabase {
     }
     return static_cast<std::uint64_t>(
         sql::number(sqlite::query_all(connection.get(), "SELECT changes()").rows.at(0).at(0)));
+  }
+
+  void execute_replicated(const std::vector<std::string>& statements,
+                          std::chrono::milliseconds /*timeout*/) override {
+    execute(fmt::format("BEGIN IMMEDIATE; {}; COMMIT", fmt::join(statements, "; ")));
   }
 
   // Reports guard triggers that block all writes because their table was dropped.

@@ -78,8 +78,9 @@ std::vector<OutboxEntry> read_outbox_rows(ParticipantDatabase& target, const std
 
 sql::BindingRows binding_rows(ParticipantDatabase& target) {
   const auto query = [&target](const std::string& statement) { return target.query(statement); };
+  // A failover must not bring back the former binding after the command has reported success.
   const auto execute = [&target](const std::string& statement) {
-    target.execute(statement);
+    target.execute_replicated({statement}, std::chrono::seconds(10));
     return sql::query_result();
   };
   return {query, execute, std::to_string(now_ms())};

@@ -10,6 +10,7 @@ namespace {
 // The names of the rows, whose values are in the column `token`. A relay of 0.2.0 would take a name that begins
 // with "relay/" for that of another resource.
 constexpr std::string_view bound_cluster_row = "vow/outbox_cluster";
+constexpr std::string_view binding_time_row = "vow/outbox_bound_at";
 constexpr std::string_view rejected_cluster_row = "vow/outbox_rejected_cluster";
 constexpr std::string_view rejection_time_row = "vow/outbox_rejected_at";
 
@@ -55,12 +56,20 @@ void BindingRows::bind_first(std::uint32_t cluster_id) const {
 
 void BindingRows::bind(std::uint32_t cluster_id, bool is_development) const {
   const std::uint32_t former_id = read().cluster_id;
-  set(bound_cluster_row, std::to_string(cluster_id + (is_development ? development_flag : 0)));
+  const std::int64_t value = cluster_id + (is_development ? development_flag : 0);
 
-  // An active relay reads the binding only once a second, but checks its token with each batch.
-  if (former_id != 0 && former_id != cluster_id) {
-    write_(fmt::format("update vow_fence set token = 0 where {}", is_relay_row));
+  if (former_id == 0 || former_id == cluster_id) {
+    set(bound_cluster_row, std::to_string(value));
+  } else {
+    // An active relay reads the binding only once a second, but checks its token with each batch. One statement
+    // changes both, because a repetition after a failure would no longer see the former cluster.
+    write_(fmt::format(
+        "update vow_fence set token = case when name = '{0}' then {1} else 0 end where name = '{0}' or {2}",
+        bound_cluster_row, value, is_relay_row));
   }
+
+  // A repetition has changed no row so far, and MySQL waits for its standbys only after a change.
+  set(binding_time_row, now_);
 }
 
 void BindingRows::note_rejection(std::uint32_t cluster_id) const {

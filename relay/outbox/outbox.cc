@@ -109,9 +109,12 @@ std::int64_t Outbox::require_only_relay(const std::string& lock) {
 
   std::int64_t token = 0;
   for (const auto& fields : relays.rows) {
+    const std::int64_t stored = number(fields.at(1));
+    if (stored == 0) continue;  // The outbox has been taken from that relay's cluster.
+
     const std::string name = from_hex(text(fields.at(0)));
     if (name != lock) throw sdk::relay_shares_outbox(lock, name, name);
-    token = number(fields.at(1));
+    token = stored;
   }
   return token;
 }
@@ -128,6 +131,11 @@ OutboxClaim Outbox::claim(const std::string& lock, std::uint64_t token) {
   claim_ = {lock, token, server};
   check();
   return claim_;
+}
+
+void Outbox::withdraw(const std::string& lock, std::uint64_t token) {
+  write(fmt::format("update vow_fence set token = 0 where name = {} and token = {}", text_literal(lock),
+                    token));
 }
 
 void Outbox::check() {

@@ -85,6 +85,8 @@ class Outbox {
   void require_usable(const std::string& lock);
   // Raises the token of `lock` in vow_fence. Throws if it is higher already.
   [[nodiscard]] OutboxClaim claim(const std::string& lock, std::uint64_t token);
+  // Resets the token of `lock` to 0, if claim() has stored this one.
+  void withdraw(const std::string& lock, std::uint64_t token);
 
   // Adopts the claim of another connection. The methods below need a claim.
   void use(OutboxClaim shared) { claim_ = std::move(shared); }

@@ -120,6 +120,7 @@ TEST_P(RelayTest, NoticesABindingThatChangesWhileItStoresItsToken) {
   ASSERT_TRUE(fails_with("cluster 7"));
   EXPECT_EQ(sink_->opened, 0);
   EXPECT_EQ(rows(), "1");
+  EXPECT_EQ(query_(relay_token), "0");
 }
 
 TEST_P(RelayTest, LeavesTheOutboxOfAnotherClusterAlone) {

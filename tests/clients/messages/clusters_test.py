@@ -10,6 +10,7 @@ from conformance.program import Database
 from messages.fixture import MessagesTest, shared
 from messages.relay import http_route
 from processes import free_port, wait_until
+from replication import Pair
 from servers import VOW, Cluster, Mariadb, Postgres, output_of
 
 
@@ -54,6 +55,9 @@ class TwoClusters(MessagesTest):
         self.orders.publish("order-placed", "42", "first")
         self.orders.wait_until_drained()
         return agent
+
+    def bind(self, cluster):
+        return cluster.vow("outbox", "bind", "--db", self.orders.database.url, "--reason=test")
 
     def wait_until_settled(self, agent):
         """Waits until the agent's relay is active, or has been rejected."""
@@ -160,13 +164,37 @@ class OtherMistakes(TwoClusters):
         successor = self.agent(self.staging, self.staging_billing, serve=False)
         self.wait_until_settled(successor)
 
-        output = self.staging.vow("outbox", "bind", "--db", self.orders.database.url, "--reason=moved")
+        output = self.bind(self.staging)
         self.assertIn(f"was bound to cluster {cluster_id(self.cluster)}", output)
         self.publish_without_xid("42", "second")
         wait_until("the former relay stops", lambda: f"bound to cluster {cluster_id(self.staging)}" in production.errors())
 
         self.staging_billing.wait_for("42", "second")
         self.assertEqual(self.billing.first_arrivals("42"), ["first"])
+
+    def test_bind_takes_the_outbox_from_a_relay_of_another_name(self):
+        self.orders.publish("order-placed", "42", "first")
+        self.bind(self.staging)
+        settings = {"url": self.orders.database.url, "serve": False}
+        stray = Agent(self.sandbox, self.staging, {"staging-orders": settings}, routes=[http_route(self.staging_billing)])
+        wait_until("staging's relay is active", lambda: stray.total("vow_relay_active"))
+
+        self.bind(self.cluster)
+        self.agent(self.cluster, self.billing)
+        self.billing.wait_for("42", "first")
+
+    def test_bind_fails_while_a_failover_could_undo_it(self):
+        pair = Pair(self.sandbox, self.server.name)
+        self.orders = self.service(pair)
+        self.orders.publish("order-placed", "42", "first")
+        self.bind(self.staging)
+        if self.server is Postgres:
+            self.orders.database.query(f"ALTER DATABASE {self.orders.database.name} SET synchronous_commit = local")
+
+        pair.stop_standby()
+        for _ in range(2):  # The second command finds the binding that the first has written.
+            with self.assertRaisesRegex(OSError, "the commit did not return"):
+                self.bind(self.cluster)
 
     def test_restored_cluster_keeps_the_outbox(self):
         production = self.start_production()
@@ -213,7 +241,7 @@ class OtherMistakes(TwoClusters):
             development_id = self.start_development_node()
             self.assertEqual(self.bound_cluster(), development_id)
 
-        self.cluster.vow("outbox", "bind", "--db", self.orders.database.url, "--reason=production")
+        self.bind(self.cluster)
         self.start_development_node()
         self.assertEqual(self.bound_cluster(), cluster_id(self.cluster))
 
