@@ -211,7 +211,7 @@ void Relay::serve(vow::lock& held, const std::stop_token& stop) {
     log(log_level::info, fmt::format("has bound the outbox to cluster {}", cluster_id_));
   }
 
-  const sql::OutboxClaim claim = store_token(*outbox, held.token());
+  const sql::OutboxClaim claim = outbox->claim(lock_name_, held.token(), cluster_id_);
   clear_error();
   log(log_level::info, fmt::format("active, with the token {}", claim.token));
 
@@ -245,19 +245,6 @@ void Relay::serve(vow::lock& held, const std::stop_token& stop) {
     }
   });
   if (!stop.stop_requested() && !held.is_held()) log(log_level::warning, "lost the lock " + lock_name_);
-}
-
-// `vow outbox bind` resets only the tokens that are already stored, so this looks for a new binding once more. A token
-// that has arrived after it must go, because it may be too high for the relays of the new cluster.
-sql::OutboxClaim Relay::store_token(sql::Outbox& outbox, std::uint64_t token) {
-  try {
-    sql::OutboxClaim claim = outbox.claim(lock_name_, token);
-    ownership_.check(outbox, cluster_id_);
-    return claim;
-  } catch (const misuse&) {
-    if (outbox.binding().read().cluster_id != cluster_id_) outbox.withdraw(lock_name_, token);
-    throw;
-  }
 }
 
 // Ends the term when the task ends. Only the first failure is reported, since it causes the others.

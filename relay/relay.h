@@ -57,7 +57,6 @@ class Relay {
   [[nodiscard]] bool wait_for(std::string_view condition, const std::stop_token& stop);
   [[nodiscard]] std::optional<vow::lock> await_lock(const std::stop_token& stop);
   void serve(vow::lock& held, const std::stop_token& stop);
-  [[nodiscard]] sql::OutboxClaim store_token(sql::Outbox& outbox, std::uint64_t token);
   void run_in_term(std::stop_source& term, const std::function<void()>& task);
 
   void set_error(const std::exception& cause);

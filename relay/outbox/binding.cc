@@ -46,6 +46,11 @@ OutboxBinding BindingRows::read() const {
   return binding;
 }
 
+std::string BindingRows::select_if_bound_to(std::uint32_t cluster_id) {
+  return fmt::format("select 1 as is_bound from vow_fence where name = '{}' and token in ({}, {})",
+                     bound_cluster_row, cluster_id, cluster_id + development_flag);
+}
+
 bool BindingRows::has_had_relay() const {
   return !read_(fmt::format("select 1 from vow_fence where {} limit 1", is_relay_row)).rows.empty();
 }
@@ -55,20 +60,13 @@ void BindingRows::bind_first(std::uint32_t cluster_id) const {
 }
 
 void BindingRows::bind(std::uint32_t cluster_id, bool is_development) const {
-  const std::uint32_t former_id = read().cluster_id;
-  const std::int64_t value = cluster_id + (is_development ? development_flag : 0);
+  set(bound_cluster_row, std::to_string(cluster_id + (is_development ? development_flag : 0)));
 
-  if (former_id == 0 || former_id == cluster_id) {
-    set(bound_cluster_row, std::to_string(value));
-  } else {
-    // An active relay reads the binding only once a second, but checks its token with each batch. One statement
-    // changes both, because a repetition after a failure would no longer see the former cluster.
-    write_(fmt::format(
-        "update vow_fence set token = case when name = '{0}' then {1} else 0 end where name = '{0}' or {2}",
-        bound_cluster_row, value, is_relay_row));
-  }
+  // An active relay reads the binding only once a second, but checks its token with each batch. A token does not show
+  // its cluster, and an interrupted command may have left one, so all are reset. This cluster's relay stores a new one.
+  write_(fmt::format("update vow_fence set token = 0 where {}", is_relay_row));
 
-  // A repetition has changed no row so far, and MySQL waits for its standbys only after a change.
+  // A repetition may have changed no row so far, and MySQL waits for its standbys only after a change.
   set(binding_time_row, now_);
 }
 

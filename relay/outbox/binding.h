@@ -40,6 +40,8 @@ class BindingRows {
       : read_(std::move(read)), write_(std::move(write)), now_(std::move(now)) {}
 
   [[nodiscard]] OutboxBinding read() const;
+  // Returns a query that has a row only while the outbox is bound to the cluster.
+  [[nodiscard]] static std::string select_if_bound_to(std::uint32_t cluster_id);
   // Returns true if any relay has ever been active, including those that do not bind.
   [[nodiscard]] bool has_had_relay() const;
   // Binds an unbound outbox. Throws if it is bound, so that only one of two racing clusters succeeds.

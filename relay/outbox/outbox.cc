@@ -119,10 +119,15 @@ std::int64_t Outbox::require_only_relay(const std::string& lock) {
   return token;
 }
 
-OutboxClaim Outbox::claim(const std::string& lock, std::uint64_t token) {
+OutboxClaim Outbox::claim(const std::string& lock, std::uint64_t token, std::uint32_t cluster_id) {
   const std::int64_t server = number(read(fmt::format("select {}", syntax_.server)).rows.at(0).at(0));
-  write(fmt::format("insert into vow_fence (name, token) values ({}, {}) {}", text_literal(lock), token,
-                    syntax_.dialect.fence_upsert));
+
+  // `vow outbox bind` changes the binding, and then resets the tokens. A token that arrived after that would obstruct
+  // the new cluster's relay. So this statement requires the binding, and locks it. SQLite's parser needs the `where`.
+  write(fmt::format("insert into vow_fence (name, token) select {}, {} from ({}{}) as bound where 1 = 1 {}",
+                    text_literal(lock), token, BindingRows::select_if_bound_to(cluster_id),
+                    syntax_.share_lock, syntax_.dialect.fence_upsert));
+  if (binding().read().cluster_id != cluster_id) throw_claim_ended();
 
   // Look for another relay again, because both may have passed require_usable() at the same time.
   const auto stored = static_cast<std::uint64_t>(require_only_relay(lock));
@@ -131,11 +136,6 @@ OutboxClaim Outbox::claim(const std::string& lock, std::uint64_t token) {
   claim_ = {lock, token, server};
   check();
   return claim_;
-}
-
-void Outbox::withdraw(const std::string& lock, std::uint64_t token) {
-  write(fmt::format("update vow_fence set token = 0 where name = {} and token = {}", text_literal(lock),
-                    token));
 }
 
 void Outbox::check() {

@@ -83,10 +83,8 @@ class Outbox {
   [[nodiscard]] std::set<std::uint32_t> find_clusters();
   // Throws unless the relay `lock` can deliver the messages in order and delete them, and is the only relay.
   void require_usable(const std::string& lock);
-  // Raises the token of `lock` in vow_fence. Throws if it is higher already.
-  [[nodiscard]] OutboxClaim claim(const std::string& lock, std::uint64_t token);
-  // Resets the token of `lock` to 0, if claim() has stored this one.
-  void withdraw(const std::string& lock, std::uint64_t token);
+  // Raises the token of `lock` in vow_fence. Throws if it is higher already, or if the outbox is not bound to the cluster.
+  [[nodiscard]] OutboxClaim claim(const std::string& lock, std::uint64_t token, std::uint32_t cluster_id);
 
   // Adopts the claim of another connection. The methods below need a claim.
   void use(OutboxClaim shared) { claim_ = std::move(shared); }

@@ -106,23 +106,6 @@ TEST_P(RelayTest, BlocksAMessageOfAnotherCluster) {
   EXPECT_TRUE(receives("b1"));
 }
 
-// `vow outbox bind` runs after the relay has read the binding, but before it has a token that the command could reset.
-TEST_P(RelayTest, NoticesABindingThatChangesWhileItStoresItsToken) {
-  if (GetParam() != Product::sqlite) GTEST_SKIP() << "the trigger is in SQLite's dialect";
-  query_(
-      "create trigger bind after insert on vow_fence when new.name = 'relay/orders' begin "
-      "update vow_fence set token = 7 where name = 'vow/outbox_cluster'; end");
-  query_(insert("a", "a1"));
-  const std::uint32_t cluster_id = txn::parse_xid(client_.begin("sample").xid())->cluster_id;
-  ASSERT_NE(cluster_id, 7U);
-  start();
-
-  ASSERT_TRUE(fails_with("cluster 7"));
-  EXPECT_EQ(sink_->opened, 0);
-  EXPECT_EQ(rows(), "1");
-  EXPECT_EQ(query_(relay_token), "0");
-}
-
 TEST_P(RelayTest, LeavesTheOutboxOfAnotherClusterAlone) {
   if (GetParam() == Product::sqlite) GTEST_SKIP() << "a process may open a SQLite file only once";
 

@@ -14,7 +14,8 @@ class RelayOnServer : public RelayFixture {
   // Returns a connection of a relay with the token 1.
   [[nodiscard]] std::shared_ptr<sql::Outbox> claim_outbox() {
     std::shared_ptr<sql::Outbox> outbox = sql::open_outbox(*adapter_, {});
-    claim_ = outbox->claim("relay/orders", 1);
+    outbox->binding().bind(7, /*is_development=*/false);
+    claim_ = outbox->claim("relay/orders", 1, 7);
     return outbox;
   }
   [[nodiscard]] static std::string poll_ids(sql::Outbox& outbox, const sql::Exclusions& excluded = {}) {
@@ -41,6 +42,22 @@ class RelayOnServer : public RelayFixture {
 };
 INSTANTIATE_TEST_SUITE_P(In, RelayOnServer, ::testing::Values(Product::postgres, Product::mariadb),
                          product_name);
+
+// The relay has read the binding before the change. Its token would obstruct the relays of the new cluster.
+TEST_P(RelayOnServer, StoresNoTokenAfterTheBindingHasChanged) {
+  create_tables();
+  const std::shared_ptr<sql::Outbox> outbox = sql::open_outbox(*adapter_, {});
+  outbox->binding().bind_first(7);
+
+  writer_("begin");
+  writer_("update vow_fence set token = 8 where name = 'vow/outbox_cluster'");
+  auto claim = std::async(std::launch::async, [&] { return outbox->claim("relay/orders", 1, 7); });
+  EXPECT_EQ(claim.wait_for(std::chrono::milliseconds(200)), std::future_status::timeout);
+  writer_("commit");
+
+  EXPECT_THROW((void)claim.get(), std::runtime_error);
+  EXPECT_FALSE(outbox->binding().has_had_relay());
+}
 
 TEST_P(RelayOnServer, WaitsForTheTablesWithoutTheLock) {
   relay_.emplace(client_, "orders", open_database(location_), std::vector<route>{{"*", sink_}});
