@@ -191,6 +191,7 @@ std::uint64_t Transaction::take_lock(std::string_view name, const lock_options& 
   throw only_for_initiator("lock()");
 }
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the override keeps the saga
 std::string Transaction::start_saga(wire::NewSaga /*saga*/, bool /*on_home*/) {
   const auto lock = gate_.lock_open(context_.name);
   if (context_.is_registered) throw registered_saga(context_.xid);
