@@ -2,6 +2,9 @@
 #pragma once
 
 #include <functional>
+#include <string>
+
+#include "common/base/result.h"
 
 namespace CLI {  // NOLINT(readability-identifier-naming): third-party namespace
 class App;
