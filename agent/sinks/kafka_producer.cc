@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "common/process/log.h"
+#include "database-tools/database_url.h"
 
 namespace vow::agent {
 namespace {
