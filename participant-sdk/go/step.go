@@ -13,7 +13,7 @@ package vow
 // output or refusal. A refusal rolls that transaction back, so a second one records it. A compensation runs its
 // callback if the row says that the step has committed, and leaves the row cancelled, which refuses a late execution.
 //
-// A step that an operator has completed by hand is compensated even though no execution has committed its row.
+// A step that an operator has completed manually is compensated even though no execution has committed its row.
 // A plain step has no database, and gets none of this.
 
 import (
