@@ -1,11 +1,13 @@
 """The banks of examples/frameworks on their production servers, and the proxy in front of them."""
 import contextlib
+import errno
 import http.client
 import json
 import os
 import re
 import secrets
 import signal
+import socket
 import time
 from dataclasses import dataclass
 
@@ -168,6 +170,11 @@ class Service:
     def kill(self):
         self.process.kill()
 
+        # A prefork server can exit before its workers, which keep its port open. A restart would take that port for the
+        # new server's and return early, so the start of the new workers would count as a pause of Vow.
+        for port in self.ports:
+            wait_until(f"the port of {self.name} is closed", lambda: is_closed(port))
+
     def start(self):
         for member in self.process.members:
             member.start()
@@ -224,6 +231,11 @@ class Service:
             return len(workers) == WORKERS and workers
 
         return wait_until(f"{self.name} has {WORKERS} workers", all_workers)
+
+
+def is_closed(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == errno.ECONNREFUSED
 
 
 @contextlib.contextmanager
