@@ -3,6 +3,7 @@ import dataclasses
 import itertools
 import json
 import signal
+import time
 
 from chaos.faults import FAULTS, kill_during_commit
 from chaos.history import Injection
@@ -44,6 +45,7 @@ class Upgrade(Messages):
         self._previous_version = supported_version(PREVIOUS_VOW)
         self._backup = sandbox.directory() / "backup"
         self._pauses = []  # for each replaced node: a description, the longest pause of all commits, and that of one SDK
+        self._last_commits = {}  # the time of each SDK's latest distributed commit
 
         for service in self._services:
             self._add_process(service, service.sdk)
@@ -92,8 +94,29 @@ class Upgrade(Messages):
         return [(PREVIOUS_SDKS[sdk], server) for server in servers for sdk in sdks]
 
     def _choose_participants(self, chooser, services):
-        chosen = super()._choose_participants(chooser, services)
-        return [chooser.choice([service, *self.system.further_processes[service]]) for service in chosen]
+        """Includes the SDK that has gone longest without a distributed commit.
+
+        Java and TypeScript have few processes. A purely random choice would leave them idle for seconds, and the checker
+        `pauses` cannot tell an SDK that had no work from one that could not commit.
+        """
+        while True:
+            sdks = [process.sdk for service in services for process in self._processes_of(service)]
+            most_overdue = min(sdks, key=lambda sdk: self._last_commits.get(sdk, 0))
+
+            chosen = super()._choose_participants(chooser, services)
+            processes = [chooser.choice(self._processes_of(service)) for service in chosen]
+            if any(process.sdk == most_overdue for process in processes):
+                return processes
+
+    def _processes_of(self, service):
+        return [service, *self.system.further_processes[service]]
+
+    def _run(self, send, transfer, fails):
+        outcome = super()._run(send, transfer, fails)
+        if outcome == "committed" and len(transfer.programs) > 1:
+            for process in transfer.programs:
+                self._last_commits[process.sdk] = time.monotonic()
+        return outcome
 
     def _add_process(self, service, sdk):
         process = Program(self.system.sandbox, sdk, self._cluster, service.database, self._environment, is_proxied=False)
