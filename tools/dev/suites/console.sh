@@ -35,8 +35,9 @@ if [ ! -f build/console/package/axe.min.js ]; then
 fi
 export VOW_BUILD_DIR=build/$preset VOW_BINARY=$PWD/build/$preset/cli/vow
 build "$preset" console_service demo || die "cannot build the console tests; see the errors above"
-# Debian's Selenium package needs Debian's Python, which may not be the first one in PATH.
-PYTHONPATH=$PWD/tests/clients command -p python3 -B -W ignore -m unittest discover -v -s tests/api/console \
+# Debian's Selenium package needs Debian's Python, which may not be the first one in PATH. It needs its full path too:
+# Python otherwise searches PATH for itself, and loads the standard library of the first one that it finds.
+PYTHONPATH=$PWD/tests/clients /usr/bin/python3 -B -W ignore -m unittest discover -v -s tests/api/console \
   -p '*_test.py' "${filter[@]}" || die "the console tests failed; see the output above"
 if [ -n "$pictures" ]; then
   for picture in docs/pictures/*.png; do cp "build/console/${picture##*/}" "$picture"; done
