@@ -60,7 +60,7 @@ inline Summary run_clients(client& sdk_client, std::size_t clients, double secon
       threads.emplace_back([&, index] {
         while (Clock::now() < end) {
           const auto start = Clock::now();
-          sdk_client.run("contend", [&](tx& txn) {
+          sdk_client.run("contend", {.retry = {.max_attempts = 12}}, [&](tx& txn) {
             ++stats[index].runs;
             work(txn, index);
           });

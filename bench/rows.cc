@@ -63,7 +63,7 @@ std::string measure(const std::string& name, const std::vector<std::string>& coo
   // Each client writes its own row, depending on a price that another thread changes every 100 ms.
   std::jthread updater([&](const std::stop_token& stopped) {
     while (!stopped.stop_requested()) {
-      client.run("change",
+      client.run("change", {.retry = {.max_attempts = 12}},
                  [&](tx& txn) { resource->advance_version(txn, "price", tea, read(txn, "version")); });
       std::this_thread::sleep_for(std::chrono::milliseconds(100));
     }

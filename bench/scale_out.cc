@@ -209,7 +209,9 @@ void measure(Setup& setup, const std::deque<ProcessCluster>& clusters, const Cgr
   std::vector<std::jthread> threads;
   for (std::size_t i = 0; i < latencies_ms.size(); ++i) {
     threads.emplace_back([&, i](const std::stop_token& stop) {
-      const run_options options{.timeout = std::chrono::seconds(5), .routing_key = keys[i % keys.size()]};
+      const run_options options{.timeout = std::chrono::seconds(5),
+                                .retry = {.max_attempts = 12},
+                                .routing_key = keys[i % keys.size()]};
       while (!stop.stop_requested()) {
         const Clock::time_point begun = Clock::now();
         const auto result = app.try_run("transfer", options, [&](tx& txn) {

@@ -543,6 +543,8 @@ struct OpenSessionResponse {
   10: i64 home_cluster_id = 0,
   /** True if clients of several clusters should place new work elsewhere. The cluster still accepts it. */
   11: bool drained = false,
+  /** True if a stateless participant can share branches through this session. Absent before 0.3.0. */
+  12: bool supports_stateless_sharing = false,
 }
 
 /** Request to close a session. */

@@ -19,9 +19,17 @@ struct ServiceMessage {
 
   Kind kind = Kind::work;
   Work work{};
-  std::array<char, 500> header{};  // Vow's context or branches
+  std::array<char, 500> header{};     // Vow's context or branches
+  std::array<char, 200> resources{};  // the header vow-resources
 
-  void set_header(const std::string& value) { value.copy(header.data(), header.size() - 1); }
+  // `name` is that of `header`.
+  void set_headers(std::string_view name, const headers& all) {
+    all.at(std::string(name)).copy(header.data(), header.size() - 1);
+    all.at(std::string(resources_header)).copy(resources.data(), resources.size() - 1);
+  }
+  [[nodiscard]] headers get_headers(std::string_view name) const {
+    return {{std::string(name), header.data()}, {std::string(resources_header), resources.data()}};
+  }
 };
 
 // A connection to a service, and the thread that serves it.
@@ -122,11 +130,11 @@ class AccountsBehindService final : public Accounts {
   void work(tx& txn, const Work& updates) override {
     vow::call call = txn.call();
     ServiceMessage request{ServiceMessage::Kind::work, updates};
-    request.set_header(call.headers().at(std::string(context_header)));
+    request.set_headers(context_header, call.headers());
 
     std::unique_ptr<ServiceConnection> connection = acquire();
     connection->send(request);
-    call.complete({{std::string(branches_header), connection->receive().header.data()}});
+    call.complete(connection->receive().get_headers(branches_header));
 
     const std::lock_guard lock(mutex_);
     idle_.push_back(std::move(connection));
@@ -149,10 +157,10 @@ class AccountsBehindService final : public Accounts {
   }
 
   ServiceMessage handle(const ServiceMessage& request) {
-    const reply result = client_.serve("move", {{std::string(context_header), request.header.data()}},
+    const reply result = client_.serve("move", request.get_headers(context_header),
                                        [&](tx& txn) { accounts_.work(txn, request.work); });
     ServiceMessage response;
-    response.set_header(result.headers.at(std::string(branches_header)));
+    response.set_headers(branches_header, result.headers);
     return response;
   }
 

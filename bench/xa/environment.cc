@@ -28,7 +28,7 @@ Environment::Environment(const Options& options, Network& network, Accounts& fro
 
 Side Environment::vow_side(Rows rows) {
   return side("vow", rows, [this](std::size_t, const Work& debit, const Work& credit) {
-    client_.run("transfer", [&](tx& txn) {
+    client_.run("transfer", {.retry = {.max_attempts = 12}}, [&](tx& txn) {
       from_.work(txn, debit);
       to_.work(txn, credit);
     });

@@ -123,7 +123,7 @@ class Trials {
       const Clock::time_point begin = Clock::now();
       const std::size_t id = generator() % rows_;
       try {
-        sdk_client.run("transfer", [&](tx& txn) {
+        sdk_client.run("transfer", {.retry = {.max_attempts = 12}}, [&](tx& txn) {
           from_->work(txn, {id, -1});
           to_->work(txn, {id, 1});
         });

@@ -229,16 +229,19 @@ Client::ClientResponse take_response(Transfer& transfer) {
   curl_easy_getinfo(transfer.handle.get(), CURLINFO_RETRY_AFTER, &retry_after_s);
   retry_after_s = std::clamp<curl_off_t>(retry_after_s, 0, max_retry_after_s);
 
-  const std::string& wanted = transfer.request.response_header;
-  curl_header* header = nullptr;
-  const bool has_header = !wanted.empty() && curl_easy_header(transfer.handle.get(), wanted.c_str(), 0,
-                                                              CURLH_HEADER, -1, &header) == CURLHE_OK;
+  std::map<std::string, std::string> headers;
+  for (const std::string& name : transfer.request.response_headers) {
+    curl_header* header = nullptr;
+    const CURLHcode result =
+        curl_easy_header(transfer.handle.get(), name.c_str(), 0, CURLH_HEADER, -1, &header);
+    if (result == CURLHE_OK) headers.emplace(name, header->value);
+  }
 
   return {.status = static_cast<int>(status),
           .body = transfer.is_too_long ? "" : std::move(transfer.response),
           .is_too_long = transfer.is_too_long,
           .retry_after_ms = static_cast<std::uint64_t>(retry_after_s) * 1'000,
-          .header = has_header ? header->value : ""};
+          .headers = std::move(headers)};
 }
 
 // libcurl does not know why a callback has aborted the transfer, so those causes come first.

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -55,14 +56,14 @@ class Client {
     // The authorities to trust and the certificate to present, each unless it is empty. Ignored if
     // Options::tls is set.
     std::shared_ptr<const tls::Pem> certificates{};
-    std::string response_header{};  // the name of a header to return
+    std::vector<std::string> response_headers{};  // the names of the headers to return
   };
   struct ClientResponse {
     int status = 0;
     std::string body;
     bool is_too_long = false;
-    std::uint64_t retry_after_ms = 0;  // from the Retry-After header
-    std::string header{};              // the value of `response_header`, or empty
+    std::uint64_t retry_after_ms = 0;              // from the Retry-After header
+    std::map<std::string, std::string> headers{};  // those of `response_headers` that the response has
   };
   struct TransportError {
     std::string message;

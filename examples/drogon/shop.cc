@@ -45,7 +45,7 @@ class Shop {
 
   drogon::Task<HttpResponsePtr> pay(HttpRequestPtr request) {
     const int price_cents = std::stoi(request->getParameter("price_cents"));
-    const vow::headers context{{"vow-context", request->getHeader("vow-context")}};
+    const vow::headers context(request->headers().begin(), request->headers().end());
     const auto work = [&](vow::tx& tx) {
       const auto updated = vow::sqlite::execute(
           accounts_.enlist(tx),
@@ -62,7 +62,7 @@ class Shop {
  private:
   // Runs on a thread of Vow's client, so it may wait for the event loop to send the request.
   void call_payments(vow::tx& tx, int price_cents) {
-    vow::call call = tx.call();
+    vow::call call = tx.call("payments");
     const HttpRequestPtr request = drogon::HttpRequest::newHttpRequest();
     request->setMethod(drogon::Post);
     request->setPath("/payments");
@@ -74,7 +74,7 @@ class Shop {
     if (response->statusCode() != drogon::k200OK) {
       throw vow::service::http_error(response->statusCode(), std::string(response->body()));
     }
-    call.complete({{"vow-branches", response->getHeader("vow-branches")}});
+    call.complete(vow::headers(response->headers().begin(), response->headers().end()));
   }
 
   const vow::run_options options_{.timeout = std::chrono::seconds(30)};

@@ -11,6 +11,9 @@
 
 namespace shop {
 
+// The shop's transactions keep no state between attempts, so they may run again after a deadlock or a restart.
+inline constexpr vow::retry retries{.max_attempts = 12};
+
 inline vow::client_options client_options() {
   vow::client_options options;
   options.log = [](vow::log_level level, std::string_view message) {

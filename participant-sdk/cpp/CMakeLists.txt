@@ -2,9 +2,9 @@
 # header.
 vow_library(sdk
   SOURCES
-    branch/branch_names.cc branch/command_dispatcher.cc branch/phase_two.cc branch/resource_registry.cc branch/shared_branches.cc client/client.cc
+    branch/branch_names.cc branch/command_dispatcher.cc branch/holders.cc branch/phase_two.cc branch/resource_registry.cc branch/shared_branches.cc client/client.cc
     client/resource.cc client/row_locks_and_fencing.cc client/sagas.cc client/service.cc core/client_core.cc deadlock/deadlock_reporter.cc lock/lease_keeper.cc lock/locks.cc
-    propagation/context.cc propagation/dedup_cache.cc recovery/outcome_resolver.cc recovery/recovery.cc recovery/service_role.cc saga/saga_runner.cc saga/step_json.cc
+    propagation/context.cc propagation/dedup_cache.cc propagation/uses.cc recovery/outcome_resolver.cc recovery/recovery.cc recovery/service_role.cc saga/saga_runner.cc saga/step_json.cc
     session/clusters.cc session/coordinator_session.cc session/current_connection.cc session/leader_finder.cc
     session/leader_monitor.cc session/poller.cc
     support/errors.cc support/runtime.cc support/thread_pool.cc support/trace_span.cc
@@ -12,7 +12,7 @@ vow_library(sdk
     transaction/called_service.cc transaction/initiator.cc transaction/native_initiator.cc transaction/registered_initiator.cc
     transaction/retry_loop.cc transaction/standalone_initiator.cc transaction/transaction.cc
     transaction/parts/branches.cc transaction/parts/callbacks.cc transaction/parts/calls.cc transaction/parts/gate.cc
-    transaction/parts/lock_waits.cc transaction/parts/named_locks.cc transaction/parts/requests.cc transaction/parts/row_locks.cc transaction/parts/transaction_context.cc
+    transaction/parts/lock_waits.cc transaction/parts/named_locks.cc transaction/parts/requests.cc transaction/parts/resource_uses.cc transaction/parts/row_locks.cc transaction/parts/transaction_context.cc
     support/work_scope.cc
     databases/doctor/doctor.cc databases/mysql/branch_table.cc databases/mysql/check.cc databases/mysql/error_mapping.cc databases/mysql/names.cc
     databases/mysql/error_watch.cc databases/mysql/binlog_tools.cc databases/mysql/server_errors.cc

@@ -42,7 +42,7 @@ DefaultValues sdk_defaults() {
       {"run_options::timeout", ms(vow::run_options().timeout)},
       {"run_options::outcome_timeout", ms(vow::run_options().outcome_timeout)},
       {"run_options::completion_timeout", ms(vow::run_options().completion_timeout)},
-      {"retry::max_attempts", vow::run_options().retry.max_attempts},
+      {"run_options::retry.max_attempts", vow::run_options().retry.max_attempts},
       {"retry::initial_backoff", ms(vow::run_options().retry.initial_backoff)},
       {"retry::max_backoff", ms(vow::run_options().retry.max_backoff)},
       {"lock_options::wait", ms(vow::lock_options().wait)},

@@ -16,6 +16,8 @@ constexpr std::array all = {
                 "a leader reports rolled back for transactions that a later leader may commit"},
     InjectedBug{"resolves_foreign_xid", "a node reports rolled back for another cluster's transactions"},
     InjectedBug{"compares_count_not_set", "commit compares only the number of listed preparations"},
+    InjectedBug{"commits_without_lost_branch",
+                "a shared branch whose session has ended is dropped, but its transaction is not rolled back"},
     InjectedBug{"confirms_before_durable", "a participant confirms a commit before it is durable"},
     InjectedBug{"decision_finished_with_branch_open",
                 "a decision is finished when its first branch confirms"},

@@ -82,6 +82,8 @@ std::string Model::describe(Step step) const {
       return "other transactions take the only tombstone slot and the only open slot";
     case StepKind::free_tables:
       return "the other transactions expire";
+    case StepKind::session_ends:
+      return "the session of the shared branch ends";
     case StepKind::election:
       return fmt::format("a leader of term {} is elected", step.term);
     case StepKind::resume:

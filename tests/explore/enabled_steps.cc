@@ -135,6 +135,7 @@ void Model::add_message_steps(const World& world, std::uint8_t term, std::vector
 void Model::add_log_steps(const World& world, std::vector<Step>& steps) const {
   if (world.deadline_passed == 0) steps.push_back({StepKind::deadline_passes, scope_.term, 0});
   steps.push_back({StepKind::tick, scope_.term, 0});
+  if (scope_.shared) steps.push_back({StepKind::session_ends, scope_.term, 0});
   if (scope_.capped && world.deadline_passed == 0) {
     const std::uint8_t other = world.leader(scope_.term).tables_filled;
     if (other == 0) steps.push_back({StepKind::fill_tables, scope_.term, 0});

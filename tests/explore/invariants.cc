@@ -43,9 +43,13 @@ void check_consistency(const World& world, std::optional<Set> decision) {
 void check_exactness(const World& world, Set decision) {
   if (world.commit_requested == 0)
     throw InvariantViolation("the log has a decision, but commit was never requested");
-  // A shared branch is listed without a nonce and receives one when it prepares.
+
+  // A shared branch is listed without a nonce and receives one when it prepares. The decision may omit it
+  // only after a read-only vote.
   Set listed = world.listed;
-  if (has(listed, shared_branch))
+  const bool has_read_only_vote =
+      world.branches[2] == BranchState::read_only || world.branches[3] == BranchState::read_only;
+  if (has(listed, shared_branch) && ((decision & all_of_b) != 0 || has_read_only_vote))
     listed = static_cast<Set>((listed & ~set_of(shared_branch)) | (decision & all_of_b));
   for (std::uint8_t p = 0; p < preparations; ++p) {
     if (has(listed, p) && world.branches[p] == BranchState::read_only)

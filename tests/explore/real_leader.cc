@@ -83,6 +83,9 @@ Transition RealLeader::feed(Input input) {
     case InputKind::free_tables:
       advance_time(input.kind);
       break;
+    case InputKind::session_ends:
+      table_->sweep(now_ms_, [](const txn::OpenBranch& branch) { return !branch.awaits_vote(); });
+      break;
     case InputKind::apply_decide:
     case InputKind::apply_leftover_decide:
     case InputKind::apply_finish:

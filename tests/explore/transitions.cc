@@ -48,6 +48,8 @@ Input input_of(const World& world, Step step) {
       return {InputKind::fill_tables};
     case StepKind::free_tables:
       return {InputKind::free_tables};
+    case StepKind::session_ends:
+      return {InputKind::session_ends};
     default:
       return {InputKind::tick};
   }

@@ -121,6 +121,7 @@ enum class StepKind : std::uint8_t {
   tick,
   fill_tables,
   free_tables,
+  session_ends,
   // The log.
   election,
   resume,

@@ -42,7 +42,7 @@ void run_worker(const Database& database, std::uint16_t coordinator, SharedState
     const lock held = sdk_client.lock("count", {.wait = 10min});
     shared.holder = ::getpid();
     const auto fenced = [&](const std::string& sql) {
-      return sdk_client.run("count", [&](tx& txn) {
+      return sdk_client.run("count", {.retry = {.max_attempts = 12}}, [&](tx& txn) {
         if (held.token() / 1'000 % 2 == 0) (void)txn.xid();  // forces a two-phase commit
         db->fence(txn, held.name(), held.token());
         return Database::query(db->enlist(txn), sql);

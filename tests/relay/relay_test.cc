@@ -4,6 +4,7 @@
 
 #include "common/types/xid.h"
 #include "tests/relay/fixture.h"
+#include "tests/support/retrying.h"
 
 namespace vow::relay_test {
 namespace {
@@ -62,7 +63,7 @@ TEST_P(RelayTest, WaitsForTheOtherBranch) {
   };
   const action reserve = stock.hooks("reserve", nothing, confirm, nothing);
 
-  const std::string xid = client_.run("place", [&](tx& txn) {
+  const std::string xid = client_.run("place", retrying, [&](tx& txn) {
     reserve(txn);
     orders_->publish(txn, "orders", "a", "a1");
     return txn.xid();
@@ -316,7 +317,7 @@ TEST_P(RelayTest, StartsWhileABranchIsPrepared) {
   // The commit request follows the prepares.
   cluster_.delay(testing::request::commit, std::chrono::milliseconds(300));
   std::jthread writer([&] {
-    client_.run("place", [&](tx& txn) {
+    client_.run("place", retrying, [&](tx& txn) {
       orders_->publish(txn, "orders", "a", "a1");
       EXPECT_TRUE(stock.once(txn, "shop", "1"));
     });

@@ -12,6 +12,7 @@
 
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/support/eventually.h"
+#include "tests/support/retrying.h"
 
 #include "vow/testing.h"
 
@@ -67,8 +68,9 @@ TEST_F(CrashTest, OnePhaseCommitIsAtomic) {
   stock_store_.supports_one_phase = true;
   const auto take_one = [&] {
     const auto shop = service();
-    EXPECT_THROW(shop->client.run("take", [&](tx& txn) { shop->stock.enlist(txn).add("thing", -1); }),
-                 crashed);
+    EXPECT_THROW(
+        shop->client.run("take", retrying, [&](tx& txn) { shop->stock.enlist(txn).add("thing", -1); }),
+        crashed);
   };
   cluster_.crash_before(step::finish);
   take_one();
@@ -179,7 +181,7 @@ TEST_F(CrashTest, FailsAllLaterCalls) {
   auto shop = service();
   EXPECT_THROW(shop->move(), crashed);
   EXPECT_THROW(shop->move(), crashed);
-  EXPECT_THROW(shop->client.run("nothing", [](tx&) {}), crashed);
+  EXPECT_THROW(shop->client.run("nothing", retrying, [](tx&) {}), crashed);
 }
 
 TEST_F(CrashTest, StopsAllThreads) {
@@ -257,7 +259,7 @@ TEST_F(CrashTest, ServiceCrashRollsBackCaller) {
       throw std::runtime_error("no response");  // as an HTTP client would
     }
   };
-  EXPECT_THROW(shop.run("order", order), std::runtime_error);
+  EXPECT_THROW(shop.run("order", retrying, order), std::runtime_error);
   EXPECT_EQ(order_store_.prepared(), 1u);
   accounts.reset();
   payments.reset();
@@ -275,10 +277,10 @@ TEST_F(CrashTest, TriggersOnSharedBranchPrepare) {
   client shop(cluster_.options("shop"));
   cluster_.crash_after(step::prepare, {.process = "payments"});
   auto order_result = std::async(std::launch::async, [&] {
-    return shop.try_run("order", {.retry = retry::never()}, [&](tx& txn) {
+    return shop.try_run("order", {.calls = call_mode::shared}, [&](tx& txn) {
       call payment_call = txn.call();
       const auto pay = [&](tx& sub_txn) { accounts->enlist(sub_txn).add("money", -10); };
-      payment_call.complete(payments->serve("pay", payment_call.headers(), pay, {.share = true}).headers);
+      payment_call.complete(payments->serve("pay", payment_call.headers(), pay).headers);
     });
   });
   EXPECT_TRUE(eventually([&] { return order_store_.prepared() == 1; }));

@@ -6,6 +6,7 @@
 
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/support/eventually.h"
+#include "tests/support/retrying.h"
 
 #include "vow/testing.h"
 
@@ -127,7 +128,7 @@ TEST_F(TimeTest, KeepsWorkingAfterLongJumps) {
   client client(cluster_.options());
   FakeResource stock(client, "stock-db", store_);
   for (int hour = 0; hour < 24; ++hour) {
-    client.run("take", [&](tx& txn) { stock.enlist(txn).add("thing", -1); });
+    client.run("take", retrying, [&](tx& txn) { stock.enlist(txn).add("thing", -1); });
     cluster_.advance(1h);
   }
   cluster_.settle();

@@ -80,7 +80,7 @@ class Load {
   void transfer() {
     const vow::lock held = client_.lock("accounts");
     EXPECT_GT(held.token(), last_token_.exchange(held.token()));
-    client_.run("transfer", [&](tx& txn) {
+    client_.run("transfer", {.retry = {.max_attempts = 12}}, [&](tx& txn) {
       sqlite::run(payer_.enlist(txn), "UPDATE account SET balance = balance - 5");
       sqlite::run(payee_.enlist(txn), "UPDATE account SET balance = balance + 5");
       txn.start_saga(R"({"name": "fee", "steps": [{"name": "book", "call": "fees/book", "pivot": true}]})");

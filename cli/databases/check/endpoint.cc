@@ -123,13 +123,22 @@ std::pair<std::string, std::string> explain_status(const ServiceResponse& respon
         "for a row that the transaction has locked."};
   }
 
+  if (response.is_marked_as_failed) {
+    return {fmt::format("the service responded with {}, and marked the request as failed: {}",
+                        response.status, response.body.substr(0, 300)),
+            fmt::format("Check --data, --header and the service's log. To check this refusal, pass --expect "
+                        "{} without --commit.",
+                        response.status)};
+  }
+
   const std::string message = fmt::format("the service responded with {} instead of {}", response.status,
                                           expected == 0 ? "2xx" : std::to_string(expected));
   if (is_success_status(response.status) && !is_success_status(expected)) {
     return {
         message,
         "Its caller would commit. Either the request was not refused, or a middleware or error handler has "
-        "turned the refusal into a success. Vow's middleware must see the final status."};
+        "turned the refusal into a success. Vow's middleware must see the final status, or recognize the "
+        "failure in the body."};
   }
 
   // An SDK reports its own errors as a problem document.
@@ -181,13 +190,13 @@ class EndpointCheck {
     initial_ = read_checksums(databases_, ignored_);
     if (!check_quiet()) return report_.finish();
 
-    check_rollback();
+    const ServiceResponse response = check_rollback();
     if (report_.has_failed()) return report_.finish();
 
-    // An SDK may prepare a branch that has only read, so a prepared branch does not prove a write.
+    // The C++ SDK and those of 0.2.0 prepare a branch that has only read, so a prepared branch does not prove a write.
     if (flags_.commit) {
       check_commit();
-    } else if (!flags_.expects_refusal()) {
+    } else if (!flags_.expects_refusal() && !response.is_marked_as_failed) {
       report_.note(
           "\nA request that writes nothing also gets this far. To see what it writes, add --commit.");
     }
@@ -213,9 +222,10 @@ class EndpointCheck {
     return changes.empty();
   }
 
-  void check_rollback() {
+  // Returns the service's response.
+  ServiceResponse check_rollback() {
     ServiceCall call(context_, request_, flags_.seata);
-    const ServiceResponse response = send(call);
+    ServiceResponse response = send(call);
     const FoundBranches found = find_branches(call.xid());
     const bool is_outside = check_status(response) && !check_joined(response, found);
 
@@ -231,7 +241,7 @@ class EndpointCheck {
                     is_outside ? cause_not_joined : cause_early_write);
     }
 
-    if (!check_confirmed("rollback", call, call.roll_back())) return;
+    if (!check_confirmed("rollback", call, call.roll_back())) return response;
 
     const Checksums& expected = found.has_local_commit ? initial_ : pending;
     const TableChanges late = compare_checksums(expected, read_after_wait("late writes"));
@@ -245,6 +255,7 @@ class EndpointCheck {
     } else {
       fail_by_cause("after_rollback", "tables changed after the rollback", late, cause_late_write);
     }
+    return response;
   }
 
   // Shows that the rolled-back request had something to undo in the tables that were compared.
@@ -267,8 +278,13 @@ class EndpointCheck {
 
   bool check_status(const ServiceResponse& response) {
     const int expected = flags_.expected_status;
-    if (expected == 0 ? is_success_status(response.status) : response.status == expected) {
-      report_.pass("status", fmt::format("the service responded with {}", response.status));
+    const bool has_status = expected == 0 ? is_success_status(response.status) : response.status == expected;
+
+    // A failure with a 2xx is a refusal, which the user must expect, and which cannot commit.
+    const bool may_be_marked = expected != 0 && !flags_.commit;
+    if (has_status && (may_be_marked || !response.is_marked_as_failed)) {
+      const char* const mark = response.is_marked_as_failed ? ", and marked the request as failed" : "";
+      report_.pass("status", fmt::format("the service responded with {}{}", response.status, mark));
       return true;
     }
 
@@ -279,6 +295,12 @@ class EndpointCheck {
 
   // Returns false if the service is known to have worked outside the transaction.
   bool check_joined(const ServiceResponse& response, const FoundBranches& found) {
+    // Only Vow's middleware adds this mark.
+    if (response.is_marked_as_failed) {
+      report_.pass("joined", "the service joined the transaction");
+      return true;
+    }
+
     if (!response.branches && found.names.empty()) return report_no_sign_of_joining(response.status);
 
     // Seata's clients list no branches. A shared one has the nonce 0, and is not prepared before the commit.
@@ -310,7 +332,7 @@ class EndpointCheck {
                        ? "No database has a branch. Check --db, and that the service binds the header "
                          "TX_XID, and has Seata's data source proxy or TCC fence."
                        : "Add Vow's middleware to this route, and let proxies pass on the headers "
-                         "vow-context and vow-branches. For a service with Seata's client, add --seata.");
+                         "whose names start with vow-. For a service with Seata's client, add --seata.");
       return false;
     }
 

@@ -40,6 +40,13 @@ std::optional<std::vector<wire::Preparation>> parse_branches_header(std::string_
   return branches;
 }
 
+ServiceResponse to_service_response(http::Client::ClientResponse received) {
+  return {.status = received.status,
+          .body = std::move(received.body),
+          .branches = parse_branches_header(received.headers[std::string(branches_header)]),
+          .is_marked_as_failed = !received.headers[std::string(failed_header)].empty()};
+}
+
 CommandFailed unexpected_verdict(const std::string& action, const std::string& xid,
                                  const wire::TransactionResponse& response) {
   const std::string cause = response.message.empty() ? fmt::format("{} ({})", to_string(response.verdict),
@@ -79,8 +86,12 @@ ServiceCall::ServiceCall(const Context& context, ServiceRequest request, bool is
   }
 
   request_.headers.emplace_back(context_header, fmt::format("1.{}.{}", xid_, first_call_path));
-  request_.headers.emplace_back("TX_XID", xid_);
-  request_.response_header = branches_header;
+  request_.headers.emplace_back(calls_header, "single");
+  request_.headers.emplace_back(resources_header, "1");
+  request_.headers.emplace_back("Cache-Control", "no-cache, no-store");
+  if (is_registered) request_.headers.emplace_back("TX_XID", xid_);
+
+  request_.response_headers = {std::string(branches_header), std::string(failed_header)};
   request_.never_resends = true;
 }
 
@@ -105,7 +116,7 @@ ServiceResponse ServiceCall::send() const {
   while (future.wait_for(std::chrono::milliseconds(50)) != std::future_status::ready) throw_if_interrupted();
 
   const Outcome outcome = future.get();
-  if (outcome) return {outcome->status, outcome->body, parse_branches_header(outcome->header)};
+  if (outcome) return to_service_response(*outcome);
   if (outcome.error().may_have_arrived) return {0, outcome.error().message};
   throw CommandFailed({"cannot reach the service", "", outcome.error().message,
                        "Check the URL, and that the service is running. For a private certificate authority, "

@@ -19,6 +19,8 @@ struct ServiceResponse {
   std::string body;  // or the reason why there is no response
   // From `vow-branches`. Unset if that header is missing or malformed.
   std::optional<std::vector<wire::Preparation>> branches{};
+  // From `vow-failed`: the service has rolled the request back, although the status is 2xx.
+  bool is_marked_as_failed = false;
 };
 
 // Throws CommandFailed after SIGINT or SIGTERM. The first call installs their handler.

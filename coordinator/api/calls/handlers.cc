@@ -114,6 +114,7 @@ wire::OpenSessionResponse to_open_response(const OpenSessionResponse& opened) {
                                           opened.superseded_incarnations.end());
   response.home_cluster_id = opened.home_cluster_id;
   response.drained = opened.drained;
+  response.supports_stateless_sharing = true;
   return response;
 }
 

@@ -186,7 +186,8 @@ void Delivery::handle_failure(Slot slot, const Report& report) {
 
   const bool has_voter_attempts_left =
       record.failures < options_.max_voter_failures && !record.key.is_registered_branch();
-  if (report.reassign || !has_voter_attempts_left) record.voter = 0;
+  if (!has_voter_attempts_left) stop_preferring_voter(record);
+  if (report.reassign) record.voter = 0;
 
   // A failure that needs an operator skips the short backoffs.
   constexpr std::uint8_t permanent_failures = 6;
@@ -204,6 +205,12 @@ void Delivery::handle_failure(Slot slot, const Report& report) {
   record.state_time_ms = now_ms_ + backoff_ms(options_.backoff, record.failures, random_);
   record.state = CommandState::backing_off;
   wheel_.add(table_, slot);
+}
+
+// The voter of a stateless participant's shared branch is no instance, and no agent can take its command.
+void Delivery::stop_preferring_voter(PendingCommand& record) const {
+  if (!record.key.is_unprepared() || is_served(resources_[record.resource].name, record.key))
+    record.voter = 0;
 }
 
 void Delivery::count_failure(PendingCommand& record, std::string error) {

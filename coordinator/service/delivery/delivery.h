@@ -150,6 +150,7 @@ class Delivery : public DeliveryState {
   void finish_step(Slot slot, const Report& report);
   void fail_lost_step(Slot slot, const std::string& process);
   void handle_failure(Slot slot, const Report& report);
+  void stop_preferring_voter(PendingCommand& record) const;
   void count_failure(PendingCommand& record, std::string error);
   [[nodiscard]] bool has_other_instance(const PendingCommand& record) const;
 

@@ -261,7 +261,7 @@ void Delivery::on_report_timeout(Session& session, Slot slot) {
   } else {
     count_failure(record, fmt::format("session {} ({}) did not report within {} ms", session.number.value(),
                                       session.process, session.report_timeout_ms));
-    record.voter = 0;
+    stop_preferring_voter(record);
   }
   assign(slot);
 }
@@ -273,7 +273,7 @@ void Delivery::reassign_stale(Session& session) {
     if (record.state_time_ms + options_.max_queued_ms > now_ms_) return;
 
     unlink(slot);
-    record.voter = 0;
+    stop_preferring_voter(record);
     // If no other session can take the command, it moves to the back of the same queue.
     assign(slot);
   }

@@ -14,6 +14,9 @@ namespace {
 
 constexpr txn::Response backlog_full{txn::Verdict::overloaded, txn::Reason::backlog_full};
 
+// A shared branch may take long to prepare, and a client suspects the node after 2 s without a response.
+constexpr std::uint64_t max_wait_for_votes_ms = 1'000;
+
 // Wraps the response to the commit of a transaction that has locks, so that `nothing_to_commit` waits for a
 // confirmation of the leadership. A read-only transaction writes no record that would confirm it, and a newer
 // leader may have granted the locks to another client while the transaction was reading.
@@ -150,7 +153,13 @@ bool TxnService::is_new_vote(const txn::Vote& vote) {
 
   const txn::Transaction* const transaction = table_.find(vote.xid);
   if (transaction == nullptr) return true;
-  return transaction->state == txn::State::open && !transaction->includes(vote.preparation);
+  if (transaction->state == txn::State::open) return !transaction->includes(vote.preparation);
+
+  // After the commit request, only the votes of shared branches count.
+  const auto is_awaited = [&](const txn::OpenBranch& branch) {
+    return branch.awaits_vote() && branch.preparation.branch == vote.preparation.branch;
+  };
+  return std::ranges::any_of(transaction->branches, is_awaited) && !VOW_INJECTED_BUG(shared_vote_unchecked);
 }
 
 void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
@@ -215,7 +224,11 @@ void TxnService::await_commit(const CommitRequest& commit, const txn::Response& 
     const std::uint64_t deadline_ms = leader_.monotonic_ms() + commit.wait_finished_ms;
     waiters_.add(commit.xid, OutcomeWaiters::Until::committed, deadline_ms, std::move(done));
   } else if (is_undecided) {
-    waiters_.add(commit.xid, OutcomeWaiters::Until::decided, std::nullopt, std::move(done));
+    std::optional<std::uint64_t> deadline_ms;
+    const txn::Transaction* const transaction = table_.find(commit.xid);
+    if (transaction != nullptr && transaction->awaits_votes())
+      deadline_ms = leader_.monotonic_ms() + max_wait_for_votes_ms;
+    waiters_.add(commit.xid, OutcomeWaiters::Until::decided, deadline_ms, std::move(done));
   } else {
     done(response);
   }

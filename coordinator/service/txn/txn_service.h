@@ -129,7 +129,7 @@ class TxnService {
   [[nodiscard]] txn::Response response_after_wait(const txn::Xid& xid);
   [[nodiscard]] bool is_overloaded(const txn::Xid& xid, const std::string& resource) const;
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
-  // Returns true if the vote would add a branch.
+  // Returns true if the vote would add a preparation.
   [[nodiscard]] bool is_new_vote(const txn::Vote& vote);
   void save_details(const txn::Xid& xid, RequestDetails&& details);
   void charge_or_drop_labels(const txn::Xid& xid, RequestDetails& details);

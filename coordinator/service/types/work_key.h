@@ -70,6 +70,7 @@ class WorkKey {
     const Prepared* const prepared = std::get_if<Prepared>(&key_);
     return prepared != nullptr && prepared->nonce != Halves() && !prepared->name.is_barrier();
   }
+  [[nodiscard]] bool is_unprepared() const { return is_preparation() && preparation().nonce.is_zero(); }
   bool operator==(const WorkKey&) const = default;
 
  private:

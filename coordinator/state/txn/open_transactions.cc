@@ -391,12 +391,19 @@ void OpenTransactions::sweep(std::uint64_t now_ms, const IsReachable& is_reachab
 
   // Collect first, because processing a transaction may erase it from the table.
   std::vector<Xid> due;
+  std::vector<Xid> damaged;
   for (std::size_t n = std::max(table_.page_count() / calls_per_scan + 1, urgent); n > 0; --n) {
     sweep_page_ = (sweep_page_ + 1) % table_.page_count();
     table_.for_each_in_page(sweep_page_, [&](const Xid& xid, const Transaction& transaction) {
-      if (needs_sweep(xid, transaction, now_ms, is_reachable)) due.push_back(xid);
+      const auto is_lost = [&](const OpenBranch& branch) { return branch.is_lost(is_reachable); };
+      if (needs_sweep(xid, transaction, now_ms, is_reachable))
+        due.push_back(xid);
+      else if (std::ranges::any_of(transaction.branches, is_lost))
+        damaged.push_back(xid);
     });
   }
+
+  for (const Xid& xid : damaged) drop_lost_branches(xid, *table_.find(xid), is_reachable);
 
   for (const Xid& xid : due) {
     Transaction& transaction = *table_.find(xid);
@@ -413,6 +420,20 @@ void OpenTransactions::sweep(std::uint64_t now_ms, const IsReachable& is_reachab
       handle_deadline(xid, transaction);
     }
   }
+}
+
+// No process would execute a command for such a branch, so the commit would wait until the deadline. The
+// branch needs no rollback either: its work ends with its connection, and a scan finds it if it is prepared.
+void OpenTransactions::drop_lost_branches(const Xid& xid, Transaction& transaction,
+                                          const IsReachable& is_reachable) {
+  for (OpenBranch& branch : transaction.branches) {
+    if (branch.is_lost(is_reachable)) branch.state = BranchState::refused;
+  }
+
+  if (transaction.state == State::rolling_back)
+    finish_if_done(xid, transaction);
+  else if (!VOW_INJECTED_BUG(commits_without_lost_branch))
+    abort(xid, transaction, Reason::enlistment_mismatch);
 }
 
 bool OpenTransactions::needs_sweep(const Xid& xid, const Transaction& transaction, std::uint64_t now_ms,

@@ -8,7 +8,7 @@
 //     │ │ enlisted and has not voted               │
 //     │ └────────────────────▶ preparing ──────────┘
 //     │                            │
-//     │ rollback, deadline, refused vote, or a prepared branch is not listed
+//     │ rollback, deadline, refused vote, lost shared branch, or a prepared branch is not listed
 //     ▼                            │
 //    rolling_back ◀────────────────┴── also from deciding, if the transaction is an obsolete saga step
 //     │ all prepared branches confirmed
@@ -145,6 +145,11 @@ struct OpenBranch {
   }
   // Returns whether the branch has work that must be committed or rolled back.
   [[nodiscard]] bool has_work() const { return awaits_vote() || state == BranchState::prepared; }
+  // Returns whether the branch is shared, and no process is left that could prepare it.
+  template <class IsReachable>
+  [[nodiscard]] bool is_lost(const IsReachable& is_reachable) const {
+    return awaits_vote() && !is_reachable(*this);
+  }
 };
 
 // Notification that a transaction has an outcome, or that its last branch has finished.
@@ -210,7 +215,8 @@ class OpenTransactions {
   void tick(std::uint64_t now_ms);
   // sweep() scans part of the table on each call for cases that tick() misses: distant deadlines, tombstones
   // covered by an abort watermark, and rollbacks long past their deadline that no process can execute. A
-  // process that returns with such a branch queries the outcome, which then needs no tombstone.
+  // process that returns with such a branch queries the outcome, which then needs no tombstone. sweep() also
+  // aborts a transaction that has lost a shared branch.
   using IsReachable = std::function<bool(const OpenBranch&)>;
   void sweep(std::uint64_t now_ms, const IsReachable& is_reachable);
   // Records that all sessions of this term up to `last` have been opened.
@@ -315,6 +321,7 @@ class OpenTransactions {
   void decrement_counts(const Xid& xid, State state, std::size_t weight);
   void handle_deadline(const Xid& xid, Transaction& transaction);
   void update_watermarks(std::uint64_t now_ms);
+  void drop_lost_branches(const Xid& xid, Transaction& transaction, const IsReachable& is_reachable);
   [[nodiscard]] bool needs_sweep(const Xid& xid, const Transaction& transaction, std::uint64_t now_ms,
                                  const IsReachable& is_reachable) const;
   Response add_tombstone(const Xid& xid, Reason reason, std::uint64_t now_ms);

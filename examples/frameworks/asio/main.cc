@@ -141,7 +141,7 @@ class Bank {
     };
 
     const vow::reply reply = co_await vow::asio::async_serve(client_, "open-account", context_of(request),
-                                                             shared_, work, asio::use_awaitable);
+                                                             work, asio::use_awaitable);
     co_return make_response(201, reply.headers, reply.body);
   }
 
@@ -154,17 +154,19 @@ class Bank {
     };
 
     const vow::reply reply = co_await vow::asio::async_serve(client_, "get-account", context_of(request),
-                                                             shared_, work, asio::use_awaitable);
+                                                             work, asio::use_awaitable);
     co_return make_response(200, reply.headers, reply.body);
   }
 
   static vow::headers context_of(const Request& request) {
-    return {{"vow-context", std::string(request["vow-context"])}, {"tx_xid", std::string(request["TX_XID"])}};
+    vow::headers context;
+    for (const char* name : {"vow-context", "vow-calls", "vow-resources", "tx_xid"}) {
+      context.emplace(name, std::string(request[name]));
+    }
+    return context;
   }
 
   const std::string authorization_ = "Bearer " + setting("SERVICE_TOKEN");
-  // With these options, a transaction reads the account that an earlier call has created.
-  const vow::run_options shared_{.share = true};
   vow::client client_;
   const std::unique_ptr<Accounts> accounts_ = connect(client_, setting("BANK_NAME"), setting("DATABASE_URL"));
 };

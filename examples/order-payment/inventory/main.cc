@@ -30,7 +30,7 @@ class Inventory {
     const std::int64_t quantity = body.get_unsigned("quantity");
     const std::int64_t price_cents = body.get_unsigned("price_cents");
 
-    client_.run("put-item", [&](vow::tx& tx) {
+    client_.run("put-item", {.retry = shop::retries}, [&](vow::tx& tx) {
       const auto db = items_.enlist(tx);
       db->execute("DELETE FROM item WHERE name = ?", {name});
       db->execute("INSERT INTO item(name, quantity, price_cents) VALUES (?, ?, ?)",
@@ -40,7 +40,7 @@ class Inventory {
   }
 
   void get(shop::Request&, shop::Response& response, const std::string& name) {
-    const auto rows = client_.run("get-item", [&](vow::tx& tx) {
+    const auto rows = client_.run("get-item", {.retry = shop::retries}, [&](vow::tx& tx) {
       return items_.enlist(tx)->query("SELECT quantity, price_cents FROM item WHERE name = ?", {name});
     });
     if (rows.empty()) {

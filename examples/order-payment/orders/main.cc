@@ -158,8 +158,8 @@ class Orders {
   }
 
   void get(shop::Request&, shop::Response& response, const std::string& id) {
-    const auto found =
-        client_.run("get-order", [&](vow::tx& tx) { return find(*purchases_.enlist(tx), id); });
+    const auto found = client_.run("get-order", {.retry = shop::retries},
+                                   [&](vow::tx& tx) { return find(*purchases_.enlist(tx), id); });
     if (!found) {
       shop::respond(response, HTTPResponse::HTTP_NOT_FOUND);
       return;
@@ -257,7 +257,7 @@ int main() {
     const auto approved_delivery = client.define_saga("approved-delivery", approved_delivery_saga(couriers));
     Orders orders(client, *purchases, Service(shop::setting("INVENTORY", "http://127.0.0.1:7501")),
                   Service(shop::setting("PAYMENTS", "http://127.0.0.1:7502")), delivery_saga(couriers),
-                  {.timeout = timeout});
+                  {.timeout = timeout, .retry = shop::retries});
 
     shop::Routes routes;
     routes.add("POST", "/orders", std::bind_front(&Orders::post, &orders));

@@ -38,7 +38,7 @@ class Payments {
   void put(shop::Request& request, shop::Response& response, const std::string& owner) {
     const shop::Body body(request);
     const std::int64_t balance = body.get_unsigned("balance");
-    client_.run("put-account", [&](vow::tx& tx) {
+    client_.run("put-account", {.retry = shop::retries}, [&](vow::tx& tx) {
       const auto db = accounts_.enlist(tx);
       db->execute("DELETE FROM account WHERE owner = ?", {owner});
       db->execute("INSERT INTO account(owner, balance, reserved) VALUES (?, ?, 0)", {owner, balance});
@@ -47,7 +47,7 @@ class Payments {
   }
 
   void get(shop::Request&, shop::Response& response, const std::string& owner) {
-    const auto rows = client_.run("get-account", [&](vow::tx& tx) {
+    const auto rows = client_.run("get-account", {.retry = shop::retries}, [&](vow::tx& tx) {
       return accounts_.enlist(tx)->query("SELECT balance, reserved FROM account WHERE owner = ?", {owner});
     });
     if (rows.empty()) {

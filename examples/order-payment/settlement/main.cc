@@ -31,13 +31,13 @@ std::int64_t query_integer(shop::Connection& db, const std::string& sql) {
 // process settles; the fence guarantees that.
 void settle_nightly(vow::client& client, shop::Database& orders, const vow::lock& lock,
                     milliseconds interval) {
-  std::int64_t settled = client.run("read-settled", [&](vow::tx& tx) {
+  std::int64_t settled = client.run("read-settled", {.retry = shop::retries}, [&](vow::tx& tx) {
     orders.resource().fence(tx, lock);
     return query_integer(*orders.enlist(tx), "SELECT COALESCE(SUM(amount), 0) FROM settlement");
   });
 
   while (true) {
-    const std::int64_t due = client.run("settle", [&](vow::tx& tx) {
+    const std::int64_t due = client.run("settle", {.retry = shop::retries}, [&](vow::tx& tx) {
       orders.resource().fence(tx, lock);
       const auto db = orders.enlist(tx);
       const std::int64_t amount =

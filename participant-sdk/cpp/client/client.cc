@@ -39,6 +39,15 @@ void reject_if_nested(std::string_view name) {
                                             "pass the enclosing tx or database handle to that code"));
 }
 
+// The last copy of the call ends its turn. An abandoned call would otherwise block other threads until the deadline.
+call make_call(const std::shared_ptr<sdk::Transaction>& transaction, sdk::Transaction::NewCall begun) {
+  const auto end_turn = [transaction, index = begun.index](sdk::Transaction*) {
+    transaction->calls().end_turn(index);
+  };
+  return {std::shared_ptr<sdk::Transaction>(transaction.get(), end_turn), begun.index, begun.mode,
+          std::move(begun.request)};
+}
+
 }  // namespace
 
 const std::string& tx::xid() const { return transaction_->expose_xid(); }
@@ -66,14 +75,12 @@ std::uint64_t tx::lock(std::string_view name, const lock_options& options) {
   return transaction_->take_lock(name, options);
 }
 
-vow::call tx::call(std::string_view host, access_mode mode) {
-  auto [index, request] = transaction_->begin_call(host, mode);
-  return {transaction_, index, std::move(request)};
+vow::call tx::call(std::string_view target, std::optional<call_mode> mode) {
+  return make_call(transaction_, transaction_->begin_call(target, mode));
 }
 
 vow::call tx::seata_call(std::string_view target) {
-  auto [index, request] = transaction_->begin_seata_call(target);
-  return {transaction_, index, std::move(request)};
+  return make_call(transaction_, transaction_->begin_seata_call(target));
 }
 
 void tx::roll_back_for_result() { transaction_->roll_back_for_result(); }
@@ -213,7 +220,7 @@ sdk::DedupCache::Response run_handler(const std::shared_ptr<sdk::CalledService>&
       const sdk::WorkScope work = participant->enter_work();
       output = body(txn);
     }
-    return {sdk::encode(participant->vote()), std::move(output)};
+    return {participant->vote(), std::move(output)};
   } catch (const already_prepared& cause) {
     participant->rollback();
     throw sdk::served_elsewhere(participant->xid(), name, cause.info().message);
@@ -238,9 +245,8 @@ reply run_or_replay(sdk::ClientCore& core, std::string_view name, const sdk::Con
   if (may_differ) throw sdk::transient(context.xid, name, "a nested call was repeated, and may have changed");
   if (!served->body) throw sdk::response_not_cached(context.xid, name);
 
-  return {.headers = {{std::string(branches_header), std::move(served->branches)}},
-          .body = *std::move(served->body),
-          .replayed = served->replayed};
+  return {
+      .headers = std::move(served->headers), .body = *std::move(served->body), .replayed = served->replayed};
 }
 
 }  // namespace
@@ -265,7 +271,7 @@ void client::commit(tx& txn) {
       initiator->commit();
     } catch (...) {
       const std::exception_ptr thrown = initiator->rollback_after(std::current_exception());
-      initiator->await_rollback(/*will_retry=*/false);
+      initiator->await_rollback(sdk::sequel_of(thrown));
       std::rethrow_exception(thrown);
     }
   });
@@ -273,7 +279,9 @@ void client::commit(tx& txn) {
 
 void client::rollback(tx& txn) {
   txn.impl().rollback();
-  txn.impl().await_rollback(/*will_retry=*/false);
+  if (auto* const initiator = dynamic_cast<sdk::Initiator*>(&txn.impl())) {
+    initiator->await_rollback(sdk::Initiator::Sequel::none);
+  }
   txn.impl().throw_if_work_escaped();
 }
 
@@ -323,6 +331,9 @@ reply client::serve_erased(std::string_view name, const headers& request,
   sdk::Context context = require_context(name, request);
   const bool is_registered = txn::parse_xid(context.xid)->is_registered();
 
+  const std::optional<sdk::CallTerms> terms = sdk::find_call_terms(request);
+  if (!terms) throw sdk::bad_call_headers(name);
+
   // Serve a context from TX_XID under a random path. It has no path of its own, so a duplicate is
   // indistinguishable from a new request.
   const bool has_path = context.path != sdk::root_path;
@@ -330,7 +341,7 @@ reply client::serve_erased(std::string_view name, const headers& request,
 
   const auto run = [&] {
     const auto participant =
-        std::make_shared<sdk::CalledService>(*core_, std::string(name), options, context);
+        std::make_shared<sdk::CalledService>(*core_, std::string(name), options, context, *terms);
     if (tracer* const source = core_->tracer()) {
       participant->start_span("vow.serve", sdk::choose_parent(source, sdk::find_traceparent(request)));
     }
@@ -342,8 +353,8 @@ reply client::serve_erased(std::string_view name, const headers& request,
   };
   if (has_path && !is_registered) return run_or_replay(*core_, name, context, run);
 
-  auto [branches, output] = run();
-  return {.headers = {{std::string(branches_header), std::move(branches)}}, .body = std::move(output)};
+  auto [response_headers, output] = run();
+  return {.headers = std::move(response_headers), .body = std::move(output)};
 }
 
 void client::run_erased(std::string_view name, const run_options& options,

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "participant-sdk/cpp/branch/command_dispatcher.h"
+#include "participant-sdk/cpp/branch/holders.h"
 #include "participant-sdk/cpp/deadlock/deadlock_reporter.h"
 #include "participant-sdk/cpp/lock/lease_keeper.h"
 #include "participant-sdk/cpp/propagation/dedup_cache.h"
@@ -23,6 +24,7 @@ class ClientCore final : public Runtime, private ProbeTarget {
   [[nodiscard]] ResourceRegistry& resources() { return resources_; }
   [[nodiscard]] PhaseTwo& phase_two() { return phase_two_; }
   [[nodiscard]] SharedBranches& shared() { return shared_; }
+  [[nodiscard]] Holders& holders() { return holders_; }
   [[nodiscard]] OutcomeResolver& outcomes() { return outcomes_; }
   [[nodiscard]] DedupCache& served_calls() { return served_calls_; }
   [[nodiscard]] SagaRunner& sagas() { return sagas_; }
@@ -55,6 +57,7 @@ class ClientCore final : public Runtime, private ProbeTarget {
   DedupCache served_calls_;
   SharedBranches shared_{*this, clusters_};
   ResourceRegistry resources_{*this, clusters_};
+  Holders holders_{*this, resources_};
   PhaseTwo phase_two_{*this, clusters_, resources_, shared_,
                       [this](wire::Command command) { dispatcher_.dispatch(std::move(command)); }};
   CommandDispatcher dispatcher_;

@@ -194,7 +194,7 @@ std::string_view find_traceparent(const headers& request) {
 
 const std::string* find_header(const headers& all, std::string_view name) {
   for (const auto& [candidate, value] : all) {
-    if (is_header(candidate, name)) return &value;
+    if (is_header(candidate, name) && !value.empty()) return &value;
   }
   return nullptr;
 }

@@ -68,7 +68,7 @@ enum class ContextError : std::uint8_t {
 [[nodiscard]] Result<Context, ContextError> find_context(const headers& request);
 // Returns the unvalidated `traceparent` header, or an empty string.
 [[nodiscard]] std::string_view find_traceparent(const headers& request);
-// Returns the value of a header, or null. `name` is in lower case.
+// Returns the value of a header, or null if it is missing or empty. `name` is in lower case.
 [[nodiscard]] const std::string* find_header(const headers& all, std::string_view name);
 
 [[nodiscard]] std::string encode(const std::vector<preparation>& branches);

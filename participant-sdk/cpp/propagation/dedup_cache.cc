@@ -35,7 +35,7 @@ std::optional<DedupCache::Served> DedupCache::run_once(const Context& call, std:
     Response response = run();
     store(key, handler_hash, response);
     return Served{
-        .branches = std::move(response.branches), .body = std::move(response.body), .replayed = false};
+        .headers = std::move(response.headers), .body = std::move(response.body), .replayed = false};
   } catch (...) {
     const std::lock_guard lock(mutex_);
     calls_.erase(key);
@@ -60,7 +60,7 @@ bool DedupCache::claim(const Context& call, Instant deadline) {
 
 void DedupCache::store(const Key& key, std::size_t handler_hash, const Response& response) {
   const std::lock_guard lock(mutex_);
-  Served replay{.branches = response.branches, .body = std::nullopt, .replayed = true};
+  Served replay{.headers = response.headers, .body = std::nullopt, .replayed = true};
   if (response.body.size() <= max_body) {
     replay.body = response.body;
     body_bytes_ += response.body.size();

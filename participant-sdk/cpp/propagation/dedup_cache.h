@@ -29,11 +29,11 @@ namespace vow::sdk {
 class DedupCache {
  public:
   struct Response {
-    std::string branches;
+    vow::headers headers;
     std::string body;
   };
   struct Served {
-    std::string branches;
+    vow::headers headers;
     std::optional<std::string> body;  // nullopt if it exceeded max_body and was not cached
     bool replayed = false;
     bool is_for_another_handler = false;  // than the one whose response this is

@@ -14,6 +14,9 @@ inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 2> in_doubt{
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> cluster_not_configured{
     "VOW-2010", "cannot serve '{}': the transaction belongs to cluster {}, which this client does not use",
     "add that cluster to client_options::endpoints or VOW_ENDPOINTS of this service", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> shared_branch_unreachable{
+    "VOW-2109", "cannot reach the shared branch on {}: {}",
+    "the transaction can be retried; if this is frequent, let the service's instances reach each other, or see `vow explain VOW-2109`", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> home_not_configured{
     "VOW-3011", "{}",
     "add that cluster to client_options::endpoints or VOW_ENDPOINTS", {}};
@@ -57,8 +60,11 @@ inline constexpr sdk::ErrorTemplate<vow::misuse, 1> registered_lock{
     "VOW-5004", "a registered transaction cannot own the lock '{}'",
     "acquire the lock with client::lock() before the transaction, and fence the writes", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> registered_share{
-    "VOW-5004", "cannot serve '{}' with shared branches: a registered transaction has no prepare phase",
-    "serve the requests of registered transactions on a route without run_options::share", {}};
+    "VOW-5004", "cannot use the call mode `shared` for {}: a registered transaction has no prepare phase",
+    "do the work in one call, or use the call mode `separate` if the calls use different rows", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> sharing_unsupported{
+    "VOW-5004", "cannot use the call mode `shared`: {} is of a release before 0.3.0",
+    "upgrade it; until then, do the work in one call, or use the call mode `separate` if the calls use different rows", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 3> needs_home{
     "VOW-5004", "'{}' runs on another cluster, but {} needs the home cluster",
     "set {}", {}};
@@ -92,6 +98,9 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> incomplete_call{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> bad_context{
     "VOW-5008", "cannot serve '{}': the request has no valid vow-context or TX_XID header",
     "send the headers from tx::call() unchanged, and use compatible SDK versions on both sides; if the caller uses Seata, check that no proxy or server drops TX_XID because of its underscore", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> bad_call_headers{
+    "VOW-5008", "cannot serve '{}': the request has an invalid vow-calls or vow-resources header",
+    "send the headers from tx::call() unchanged, and use compatible SDK versions on both sides", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> unregistered_xid{
     "VOW-5008", "cannot serve '{}': the request has only the header TX_XID, which does not name a registered transaction",
     "begin a transaction that passes through a Seata service with the option `registered`; a Seata client must begin its transaction on Vow, and not on a Seata server", {}};
@@ -148,7 +157,7 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> being_served{
     "find out what is blocking the first request", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> transient{
     "VOW-5023", "'{}' failed with a transient error: {}",
-    "", sdk::may_retry};
+    "a transaction that ends with this error can be retried; run_options::retry does that automatically", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 3> row_held{
     "VOW-5023", "cannot lock {} in {}: {}",
     "if this is frequent, find the transaction that holds the row", sdk::may_retry};
@@ -157,7 +166,7 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> deadlock_victim{
     "access databases and rows in the same order in all transactions", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::conflict, 3> row_changed{
     "VOW-5026", "{} in {} does not have version {}: another transaction has changed it",
-    "read the row again", sdk::may_retry};
+    "read the row again in a new transaction; run_options::retry does that if the function itself reads the row", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> no_rows{
     "VOW-5028", "cannot lock a row of {}: row operations are not supported here",
     "use row operations only in PostgreSQL, MariaDB, MySQL or SQLite", {}};
@@ -212,9 +221,15 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 3> lock_lease_ended{
 inline constexpr sdk::ErrorTemplate<vow::misuse, 2> access_denied{
     "VOW-5046", "the coordinator denied access for '{}': {}",
     "fix the client's credentials or its grant", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> repeated_use{
+    "VOW-5060", "cannot use {} again: the transaction has written or locked it in a branch that other calls cannot see",
+    "give the caller's transaction the call mode `shared` (run_options::calls in this SDK), so that its calls continue one branch, or `separate` if they use different rows", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> unshared_use{
+    "VOW-5060", "cannot use {} in two branches of one transaction: one has written or locked it, and they cannot be shared",
+    "a callback cannot share its caller's branch, and a service can decline to share; do the work in one place, or use the call mode `separate` if the branches use different rows", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> self_deadlock{
     "VOW-5060", "the transaction deadlocks with itself in {}: it waits for a lock that one of its earlier calls holds",
-    "serve both calls in one process with run_options::share, or do the work in one call", {}};
+    "use the call mode `shared` instead of `separate`, or do the work in one call", {}};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 3> message_not_allowed{
     "VOW-5065", "cannot call {} on {}: {}",
     "call it in a transaction, a saga step, a compensation, a confirm or a cancel", {}};
@@ -225,7 +240,7 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> duplicate_path{
     "VOW-5073", "cannot serve '{}': an earlier request of this registered transaction had the same vow-context",
     "make a Seata service forward only TX_XID, and not vow-context; disable retries in proxies and service meshes", {}};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> rollback_unfinished{
-    "VOW-5074", "'{}' was not retried, because its rollback has not finished; the attempt failed with: {}",
+    "VOW-5074", "'{}' cannot be retried yet, because its rollback has not finished; the attempt failed with: {}",
     "find the unfinished branch with `vow tx show`; its writes may stay visible until Vow has rolled it back", {}};
 inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 2> committed_by_other{
     "VOW-5075", "'{}' failed, but another client has committed a part of its work; the failure was: {}",

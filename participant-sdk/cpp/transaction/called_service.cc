@@ -12,15 +12,20 @@
 namespace vow::sdk {
 
 CalledService::CalledService(ClientCore& core, std::string name, const run_options& options,
-                             const Context& received)
-    : Transaction(core, std::move(name), options) {
+                             const Context& received, const CallTerms& terms)
+    : Transaction(core, std::move(name), options), sharing_(choose_sharing(terms.mode, options.share)) {
   const txn::Xid joined = *txn::parse_xid(received.xid);
   context_.xid = received.xid;
   context_.path = received.path;
   context_.is_registered = joined.is_registered();
   context_.start_time_ms = received.start_time_ms != 0 ? received.start_time_ms : joined.begin_ms;
+  context_.calls = terms.mode.value_or(call_mode::single);
   waits_.join(received.held_resources);
-  if (context_.is_registered && options.share) throw registered_share(context_.xid, context_.name);
+  uses_.join(terms.uses);
+
+  const bool involves_sharing = context_.calls == call_mode::shared || sharing_ != Sharing::none;
+  if (context_.is_registered && involves_sharing)
+    throw registered_share(context_.xid, fmt::format("'{}'", context_.name));
 
   // Convert the xid's deadline from the leader's clock to the local one.
   const auto connection = connect_to_cluster(joined.cluster_id);
@@ -28,6 +33,12 @@ CalledService::CalledService(ClientCore& core, std::string name, const run_optio
   const auto deadline_ms = static_cast<std::int64_t>(joined.deadline_ms());
   const auto leader_now_ms = static_cast<std::int64_t>(connection->xids->clock_ms(now));
   context_.deadline = now + std::chrono::milliseconds(deadline_ms - leader_now_ms);
+}
+
+CalledService::Sharing CalledService::choose_sharing(std::optional<call_mode> mode,
+                                                     std::optional<bool> share) {
+  if (!mode) return share.value_or(false) ? Sharing::by_option : Sharing::none;
+  return *mode == call_mode::shared && share.value_or(true) ? Sharing::by_mode : Sharing::none;
 }
 
 std::shared_ptr<Connection> CalledService::connect_to_cluster(std::uint32_t cluster_id) {
@@ -65,7 +76,7 @@ void CalledService::claim_path() {
 
 // Votes
 
-std::vector<preparation> CalledService::vote() {
+headers CalledService::vote() {
   begin_commit();
   const bool is_unused = !branches_.were_used() && calls_.is_empty();
   if (is_unused && !context_.options.allow_unused) throw handler_unused(context_.xid, context_.name);
@@ -84,12 +95,11 @@ std::vector<preparation> CalledService::vote() {
   }
 
   // Release the shared branches to later calls only now, so that a failure above rolls them back.
-  const std::vector<preparation> shared = hand_over_shared();
-  listed.insert(listed.end(), shared.begin(), shared.end());
+  headers response = hand_over(std::move(listed));
 
   leave_in_doubt();  // The coordinator will send the outcome.
   context_.span.finish("prepared");
-  return listed;
+  return response;
 }
 
 void CalledService::vote_for(const Enlisted& prepared) {
@@ -105,49 +115,69 @@ void CalledService::vote_for(const Enlisted& prepared) {
 
 // Shared branches
 
-branch& CalledService::open_branch(const std::string& resource, const std::string& name, access_mode mode,
-                                   const BeginBranch& begin) {
-  if (!context_.options.share) return Transaction::open_branch(resource, name, mode, begin);
+// A read needs the shared branch only to see the writes of an earlier call.
+bool CalledService::shares_branch(const Gate::Lock& lock, const std::string& resource,
+                                  access_mode mode) const {
+  if (sharing_ != Sharing::by_mode) return sharing_ == Sharing::by_option;
+  return mode == access_mode::read_write || uses_.has_shared_branch(lock, resource);
+}
+
+branch& CalledService::open_branch(const BranchPlan& plan, const BeginBranch& begin) {
+  if (!plan.is_shared) return Transaction::open_branch(plan, begin);
 
   context_.await_session();
-  requests_.enlist(resource, branch_name(context_.path, resource), receipt_enlistment);
-  std::unique_ptr<SharedBranch> taken = take_shared(resource, name, begin);
+  std::unique_ptr<SharedBranch> taken = take_shared(plan, begin);
 
-  // Never run a path twice. Unlike a branch of its own, the shared branch would commit both results.
-  const bool is_new_path = taken->served_paths.insert(context_.path).second;
-  if (!is_new_path) {
-    context_.core.shared().put(std::move(taken));
-    throw duplicate_call(context_.xid, resource);
-  }
-
-  branch& work = branches_.add({.resource = resource, .id = taken->id, .shared = std::move(taken)});
+  branch& work = branches_.add({.resource = plan.resource, .id = taken->id, .shared = std::move(taken)});
   work.begin_call();
   return work;
 }
 
-std::unique_ptr<SharedBranch> CalledService::take_shared(const std::string& resource, const std::string& name,
-                                                         const BeginBranch& begin) {
+std::unique_ptr<SharedBranch> CalledService::take_shared(const BranchPlan& plan, const BeginBranch& begin) {
   const Clock& clock = context_.core.clock();
   const Instant until = std::min(context_.deadline, clock.now() + context_.core.options().call_timeout);
-  auto taken = context_.core.shared().take(context_.xid, name, clock.to_steady(until));
-  if (taken.found == SharedBranches::Found::in_use) throw shared_in_use(context_.xid, resource);
-  if (taken.found == SharedBranches::Found::taken) return std::move(taken.branch);
+  auto taken = context_.core.shared().take(context_.xid, plan.name, clock.to_steady(until));
+  if (taken.found == SharedBranches::Found::in_use) throw shared_in_use(context_.xid, plan.resource);
+  if (taken.found == SharedBranches::Found::none) return create_shared(plan, begin);
 
-  // Enlist before the first statement. If another process has the branch, the handler would otherwise miss the
-  // writes of earlier calls, and respond with a false error.
   try {
-    const preparation id{context_.xid, name, context_.core.random_nonce()};
-    auto created = std::make_unique<SharedBranch>(
-        SharedBranch{resource, id, context_.core.random_nonce(), context_.deadline, {}});
-    requests_.enlist(resource, name, created->enlistment);
-
-    // Begin it as writable, because a later call may write in it.
-    created->work = begin(id, access_mode::read_write);
-    return created;
+    // Never run a path twice. Unlike a branch of its own, the shared branch would commit both results.
+    if (taken.branch->served_paths.contains(context_.path)) throw duplicate_call(context_.xid, plan.resource);
+    enlist_receipt(plan.resource);
   } catch (...) {
-    context_.core.shared().drop(context_.xid, name);
+    context_.core.shared().put(std::move(taken.branch));
     throw;
   }
+
+  taken.branch->served_paths.insert(context_.path);
+  return std::move(taken.branch);
+}
+
+std::unique_ptr<SharedBranch> CalledService::create_shared(const BranchPlan& plan, const BeginBranch& begin) {
+  try {
+    const bool exists_elsewhere = uses_.has_shared_branch(gate_.lock(), plan.resource);
+    if (exists_elsewhere) {
+      throw shared_branch_unreachable(context_.xid, plan.resource,
+                                      "this process does not have it, and has not forwarded the request");
+    }
+
+    // Enlist before the first statement. If another process has the branch, the handler would otherwise miss the
+    // writes of earlier calls, and respond with a false error.
+    const preparation id{context_.xid, plan.name, context_.core.random_nonce()};
+    const std::uint64_t enlistment = context_.core.random_nonce();
+    enlist_receipt(plan.resource);
+    requests_.enlist(plan.resource, plan.name, enlistment);
+
+    return std::make_unique<SharedBranch>(
+        SharedBranch{plan.resource, id, enlistment, context_.deadline, begin(id), {context_.path}});
+  } catch (...) {
+    context_.core.shared().drop(context_.xid, plan.name);
+    throw;
+  }
+}
+
+void CalledService::enlist_receipt(const std::string& resource) {
+  requests_.enlist(resource, branch_name(context_.path, resource), receipt_enlistment);
 }
 
 void CalledService::end_shared_calls(bool keep) {
@@ -156,16 +186,40 @@ void CalledService::end_shared_calls(bool keep) {
   }
 }
 
-std::vector<preparation> CalledService::hand_over_shared() {
-  std::vector<preparation> result;
+// The response
+
+Uses CalledService::list_uses() {
+  Uses uses = uses_.of_calls();
+  for (const Enlisted& enlisted : branches_.all()) {
+    if (enlisted.id.is_barrier()) continue;  // Its writes are visible to later calls.
+
+    Use use;
+    if (enlisted.held) use.kind = Use::Kind::written;
+    if (enlisted.shared) use.kind = Use::Kind::shared;
+    if (enlisted.shared && context_.options.arrival) {
+      use.holder =
+          context_.core.holders().describe(context_.xid, enlisted.resource, *context_.options.arrival);
+    }
+    merge_use(uses, use_name(enlisted.resource), use);
+  }
+  return uses;
+}
+
+headers CalledService::hand_over(std::vector<preparation> listed) {
+  const Uses uses = list_uses();
+
   for (Enlisted& enlisted : branches_.all()) {
     if (!enlisted.shared) continue;
-    result.push_back({.xid = context_.xid, .branch = enlisted.id.branch, .nonce = 0});
-    result.push_back(
+    listed.push_back({.xid = context_.xid, .branch = enlisted.id.branch, .nonce = 0});
+    listed.push_back(
         {.xid = context_.xid, .branch = branch_name(context_.path, enlisted.resource), .nonce = 0});
     context_.core.shared().put(std::move(enlisted.shared));
   }
-  return result;
+
+  // A cache could replay the response in another transaction, or show its uncommitted data to other clients.
+  return {{std::string(branches_header), encode(listed)},
+          {std::string(resources_header), encode(uses)},
+          {"cache-control", "no-store"}};
 }
 
 // Failures
@@ -201,7 +255,7 @@ void CalledService::fail_with_status(service::http_error& response) {
   if (branches_.is_transient(response) || !may_continue_after(response.status())) return;
 
   end_shared_calls(/*keep=*/false);
-  response.set_headers({{std::string(branches_header), encode(hand_over_shared())}});
+  response.set_headers(hand_over(/*listed=*/{}));
 }
 
 std::exception_ptr CalledService::retryable_cause(const std::exception_ptr& caught) const {

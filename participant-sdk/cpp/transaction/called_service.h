@@ -4,7 +4,7 @@
 // branch that the response lists. So a service prepares its branches, and waits until each vote is accepted, before it
 // responds. It never learns the outcome here: the coordinator's command finishes the branches later.
 //
-// With run_options::share, a branch stays unprepared for later calls instead; see branch/shared_branches.h.
+// In the call mode `shared`, a branch stays unprepared for later calls instead; see branch/shared_branches.h.
 // docs/internals/participant-protocol.md specifies both, and the response to a failure.
 #pragma once
 
@@ -23,24 +23,23 @@ namespace vow::sdk {
 class CalledService final : public Transaction {
  public:
   // Joins the caller's transaction. Waits for a session. Throws unavailable or misuse.
-  CalledService(ClientCore& core, std::string name, const run_options& options, const Context& received);
+  CalledService(ClientCore& core, std::string name, const run_options& options, const Context& received,
+                const CallTerms& terms);
   ~CalledService() override { roll_back_if_active(); }
 
   // Records the path of the request in a registered transaction. Throws if it is a duplicate.
   void claim_path();
-  // Prepares the branches and votes for them. Returns them together with the branches of the services it called.
-  [[nodiscard]] std::vector<preparation> vote();
+  // Prepares the branches and votes for them. Returns the headers of the response.
+  [[nodiscard]] headers vote();
   // Same as rollback_after(), but lets the caller continue after an expected error, and prefers an error that the
   // handler has caught to the handler's own.
   [[nodiscard]] std::exception_ptr fail_request(std::exception_ptr thrown);
 
  private:
   void before_call(const Gate::Lock&) override { must_refuse_ = context_.is_registered; }
-  [[nodiscard]] Path branch_path() const override {
-    return context_.options.share ? shared_path : context_.path;
-  }
-  [[nodiscard]] branch& open_branch(const std::string& resource, const std::string& name, access_mode mode,
-                                    const BeginBranch& begin) override;
+  [[nodiscard]] bool shares_branch(const Gate::Lock& lock, const std::string& resource,
+                                   access_mode mode) const override;
+  [[nodiscard]] branch& open_branch(const BranchPlan& plan, const BeginBranch& begin) override;
   void roll_back(bool was_open) override;
 
   // Sets the session, and returns its connection. Throws if the cluster is unconfigured or unavailable.
@@ -49,13 +48,17 @@ class CalledService final : public Transaction {
   void vote_for(const Enlisted& prepared);
   void refuse();
 
-  // Takes the shared branch from earlier calls, or creates it.
-  [[nodiscard]] std::unique_ptr<SharedBranch> take_shared(const std::string& resource,
-                                                          const std::string& name, const BeginBranch& begin);
+  // Takes the shared branch from earlier calls, or creates it, and records this request in it.
+  [[nodiscard]] std::unique_ptr<SharedBranch> take_shared(const BranchPlan& plan, const BeginBranch& begin);
+  [[nodiscard]] std::unique_ptr<SharedBranch> create_shared(const BranchPlan& plan, const BeginBranch& begin);
+  void enlist_receipt(const std::string& resource);
   // Ends this request's savepoint in each shared branch.
   void end_shared_calls(bool keep);
-  // Releases the shared branches to later calls, and returns them and their receipts for `vow-branches`.
-  [[nodiscard]] std::vector<preparation> hand_over_shared();
+
+  // Returns the uses of this request and of its calls. A branch that is neither prepared nor shared has left no work.
+  [[nodiscard]] Uses list_uses();
+  // Releases the shared branches, and returns the headers of a response that lists them after `listed`.
+  [[nodiscard]] headers hand_over(std::vector<preparation> listed);
 
   // Returns `caught`, which the handler has replaced with its own error, if it is retryable. Otherwise null.
   [[nodiscard]] std::exception_ptr retryable_cause(const std::exception_ptr& caught) const;
@@ -63,6 +66,15 @@ class CalledService final : public Transaction {
   void fail_with_status(service::http_error& response);
   [[nodiscard]] bool may_continue_after(int status) const;
 
+  // The reason why this request shares its branches.
+  enum class Sharing : std::uint8_t {
+    none,
+    by_mode,    // The caller has chosen it, and lists the shared branches that exist.
+    by_option,  // The caller sends no mode and no uses, so only an enlistment can reveal a misrouted call.
+  };
+  [[nodiscard]] static Sharing choose_sharing(std::optional<call_mode> mode, std::optional<bool> share);
+
+  const Sharing sharing_;
   // Set once a failure must roll back the whole of a registered transaction: the request has made a call or may have
   // voted, or it is a duplicate.
   std::atomic<bool> must_refuse_{false};

@@ -40,6 +40,7 @@ std::string_view decision_attribute(const LeaderResponse& response) {
 Initiator::Initiator(ClientCore& core, std::string name, const run_options& options)
     : Transaction(core, std::move(name), for_initiator(options)) {
   context_.deadline = context_.now() + context_.options.timeout;
+  context_.calls = options.calls;
 }
 
 void Initiator::set_retry_state(std::shared_ptr<RetryState> attempts) {
@@ -134,6 +135,32 @@ void Initiator::roll_back_everywhere(bool may_announce) {
   requests_.insist_on_rollback();
 }
 
+void Initiator::await_rollback(Sequel sequel) {
+  if (state_ != State::rolled_back || !must_await_rollback(sequel)) return;
+  if (std::exchange(has_awaited_rollback_, true)) return;
+
+  const auto limit = sequel == Sequel::retry ? context_.options.timeout : context_.options.completion_timeout;
+  const wire::TransactionResponse response =
+      requests_.await_rollback(context_.now() + limit).value_or(wire::TransactionResponse());
+  context_.core.throw_if_forked();  // A test may have crashed the client meanwhile.
+
+  const std::string cause =
+      context_.rollback_reason.empty() ? "a rollback by the application" : context_.rollback_reason;
+  if (response.verdict == wire::Verdict::committed)
+    throw committed_by_other(context_.xid, context_.name, cause);
+
+  // After a stop, no further attempt begins anyway.
+  const bool has_finished = response.verdict == wire::Verdict::rolled_back && response.unfinished == 0;
+  if (sequel != Sequel::none && !has_finished && !context_.options.stop.stop_requested()) {
+    throw rollback_unfinished(context_.xid, context_.name, cause);
+  }
+}
+
+void Initiator::throw_unmet_need(const Target& target) const {
+  if (!has_coordinator()) context_.throw_unavailable(target);
+  throw needs_home(context_.xid, context_.name, context_.attempts->home_feature, "run_options::home");
+}
+
 void Initiator::throw_needs_coordinator() {
   needed_coordinator_ = true;
   throw NeedsCoordinator();
@@ -150,12 +177,23 @@ void Initiator::require_home(const Gate::Lock& lock, std::string_view feature) {
                      "saga_options::home, or run_options::home of the transaction that starts the saga");
   }
 
-  context_.attempts->needs_home = true;
+  context_.attempts->home_feature = feature;
   context_.rollback_reason = fmt::format("{} needs the home cluster", feature);
 
   // Store the failure too, because a before_prepare callback may catch the exception.
   gate_.set_rollback_only(lock, std::make_exception_ptr(NeedsCoordinator()));
   throw_needs_coordinator();
+}
+
+Initiator::Sequel sequel_of(const std::exception_ptr& thrown) {
+  try {
+    std::rethrow_exception(thrown);
+  } catch (const error& cause) {
+    const bool is_retryable = cause.retryable() && cause.outcome() == outcome::rolled_back;
+    return is_retryable ? Initiator::Sequel::retryable_error : Initiator::Sequel::none;
+  } catch (...) {
+    return Initiator::Sequel::none;
+  }
 }
 
 std::string saga_id(const std::string& xid, std::size_t index) {

@@ -14,7 +14,7 @@
 namespace vow::sdk {
 
 // Thrown before any prepare if a transaction without a coordinator needs one, or if a transaction on another
-// cluster needs the home. The body is then run again.
+// cluster needs the home. The body is then run again, if it allows retries.
 struct NeedsCoordinator : std::exception {
   [[nodiscard]] const char* what() const noexcept override {
     return "this transaction needs a coordinator, but none is reachable";
@@ -33,12 +33,26 @@ class Initiator : public Transaction {
   // Commits and waits a limited time for all branches to finish. Throws unless the transaction committed.
   void commit();
 
+  // The sequel of a rollback.
+  enum class Sequel : std::uint8_t {
+    none,
+    retryable_error,  // the application may retry by itself
+    retry,
+  };
+  // Waits a limited time until rollback() has undone the writes that other transactions can see. Throws if another client
+  // has committed the transaction, or if a retry may follow and the rollback has not finished.
+  void await_rollback(Sequel sequel);
+  // Throws the error of a transaction that has needed_coordinator(), and cannot be run again.
+  [[noreturn]] void throw_unmet_need(const Target& target) const;
+
  protected:
   // Throws misuse if the options are invalid.
   Initiator(ClientCore& core, std::string name, const run_options& options);
 
   // Takes the transaction from `preparing` to `committed`, or throws.
   virtual void run_commit() = 0;
+  // Returns whether await_rollback() must wait for the coordinator.
+  [[nodiscard]] virtual bool must_await_rollback(Sequel) const { return false; }
 
   // Returns whether a local commit of one database would be the whole transaction.
   [[nodiscard]] bool can_commit_one_phase();
@@ -58,7 +72,11 @@ class Initiator : public Transaction {
 
  private:
   std::atomic<bool> needed_coordinator_{false};
+  bool has_awaited_rollback_ = false;
 };
+
+// Returns the sequel of a rollback after which the application gets this exception.
+[[nodiscard]] Initiator::Sequel sequel_of(const std::exception_ptr& thrown);
 
 // Returns the ID of a transaction's saga. `index` counts the sagas that it has started before.
 [[nodiscard]] std::string saga_id(const std::string& xid, std::size_t index);

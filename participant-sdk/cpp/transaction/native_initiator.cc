@@ -122,4 +122,11 @@ void NativeInitiator::roll_back(bool was_open) {
   roll_back_everywhere(/*may_announce=*/!locks_.were_requested());
 }
 
+// The writes of a TCC try are visible until its cancel, so a retry could otherwise find its own reservation.
+bool NativeInitiator::must_await_rollback(Sequel sequel) const {
+  if (sequel == Sequel::none) return false;
+  return branches_.has_unfinished_action() ||
+         std::ranges::any_of(calls_.remote_branches(), &preparation::is_barrier);
+}
+
 }  // namespace vow::sdk

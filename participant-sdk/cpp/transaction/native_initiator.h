@@ -25,6 +25,7 @@ class NativeInitiator final : public Initiator {
   [[nodiscard]] bool is_known_elsewhere(const Gate::Lock&) const override { return is_xid_exposed_; }
   void run_commit() override;
   void roll_back(bool was_open) override;
+  [[nodiscard]] bool must_await_rollback(Sequel sequel) const override;
 
   // Returns whether the transaction commits in one phase, and if so, changes its xid.
   [[nodiscard]] bool choose_one_phase();

@@ -21,6 +21,7 @@ std::string to_display_name(std::string_view name) {
 // Only the home has the global row locks that Seata's AT branches need.
 RegisteredInitiator::RegisteredInitiator(ClientCore& core, std::string name, const run_options& options)
     : Initiator(core, std::move(name), options) {
+  if (options.calls == call_mode::shared) throw registered_share(fmt::format("'{}'", context_.name));
   const std::shared_ptr<Connection> connection = context_.connect({.home = true});
 
   wire::BeginRegisteredRequest request;
@@ -105,34 +106,10 @@ void RegisteredInitiator::vote_for(const Enlisted& prepared) {
 
 // Requests the rollback even if the coordinator has decided it, so that await_rollback() can wait for its branches.
 void RegisteredInitiator::roll_back(bool /*was_open*/) {
-  if (state_ != State::rolled_back || rollback_ != Rollback::not_requested) return roll_back_here();
+  if (state_ != State::rolled_back || has_requested_rollback_) return roll_back_here();
 
-  rollback_ = Rollback::requested;
+  has_requested_rollback_ = true;
   roll_back_everywhere(/*may_announce=*/true);
-}
-
-// The writes of an AT branch stay visible and locked until they are undone, so the application or its next attempt
-// could otherwise read them.
-void RegisteredInitiator::await_rollback(bool will_retry) {
-  if (rollback_ != Rollback::requested) return;
-  rollback_ = Rollback::awaited;
-
-  const Instant until =
-      context_.now() + (will_retry ? context_.options.timeout : context_.options.completion_timeout);
-  const wire::TransactionResponse response =
-      requests_.await_rollback(until).value_or(wire::TransactionResponse());
-  context_.core.throw_if_forked();  // A test may have crashed the client meanwhile.
-
-  const std::string cause =
-      context_.rollback_reason.empty() ? "a rollback by the application" : context_.rollback_reason;
-  if (response.verdict == wire::Verdict::committed)
-    throw committed_by_other(context_.xid, context_.name, cause);
-
-  // After a stop, no further attempt begins anyway.
-  const bool has_finished = response.verdict == wire::Verdict::rolled_back && response.unfinished == 0;
-  if (will_retry && !has_finished && !context_.options.stop.stop_requested()) {
-    throw rollback_unfinished(context_.xid, context_.name, cause);
-  }
 }
 
 }  // namespace vow::sdk

@@ -19,20 +19,17 @@ class RegisteredInitiator final : public Initiator {
   RegisteredInitiator(ClientCore& core, std::string name, const run_options& options);
   ~RegisteredInitiator() override { roll_back_if_active(); }
 
-  void await_rollback(bool will_retry) override;
-
  private:
-  // The progress of the rollback at the coordinator.
-  enum class Rollback : std::uint8_t { not_requested, requested, awaited };
-
   void run_commit() override;
   void roll_back(bool was_open) override;
+  // The writes of an AT branch stay visible and locked until they are undone, so the application could otherwise read them.
+  [[nodiscard]] bool must_await_rollback(Sequel) const override { return has_requested_rollback_; }
 
   [[nodiscard]] txn::Xid request_xid(const wire::BeginRegisteredRequest& request);
   // Unless the vote is accepted, ends the transaction and throws.
   void vote_for(const Enlisted& prepared);
 
-  Rollback rollback_ = Rollback::not_requested;
+  bool has_requested_rollback_ = false;
 };
 
 }  // namespace vow::sdk

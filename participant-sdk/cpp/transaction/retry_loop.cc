@@ -1,5 +1,6 @@
 #include "participant-sdk/cpp/transaction/retry_loop.h"
 
+#include <optional>
 #include <utility>
 
 #include "participant-sdk/cpp/support/errors.h"
@@ -9,20 +10,6 @@
 
 namespace vow::sdk {
 namespace {
-
-// Begins an attempt. During a coordinator outage it begins without one, because single-database transactions
-// need none, unless they are registered.
-std::shared_ptr<Initiator> begin_attempt(ClientCore& core, std::string_view name, const run_options& options,
-                                         const RetryState& attempts, bool needs_coordinator) {
-  core.throw_if_forked();
-  if (options.stop.stop_requested()) throw stopped(name);
-
-  const Target target{attempts.saga_cluster, options.home || attempts.needs_home, options.routing_key};
-  if (needs_coordinator || options.registered || core.clusters().await_connection(target, options.stop)) {
-    return begin_transaction(core, name, options, target);
-  }
-  return std::make_shared<StandaloneInitiator>(core, std::string(name), options);
-}
 
 // Returns whether the error is a definite rollback that a new transaction may avoid.
 bool should_retry(const ClientCore& core, const std::exception_ptr& thrown) {
@@ -38,69 +25,142 @@ bool should_retry(const ClientCore& core, const std::exception_ptr& thrown) {
   }
 }
 
-// Runs one attempt. Returns true if it committed and false if it should be retried; throws otherwise.
-bool run_attempt(ClientCore& core, std::string_view name, const run_options& options,
-                 const std::function<void(tx&)>& body, const std::shared_ptr<RetryState>& attempts,
-                 bool needs_coordinator = false) {
-  const auto current = begin_attempt(core, name, options, *attempts, needs_coordinator);
-  current->set_retry_state(attempts);
+// The attempts of one client::run().
+class RetryLoop {
+ public:
+  RetryLoop(ClientCore& core, std::string_view name, const run_options& options,
+            const std::function<void(tx&)>& body, std::shared_ptr<RetryState> state)
+      : core_(core), name_(name), options_(options), body_(body), state_(std::move(state)) {}
 
-  try {
-    tx txn(current);
-    try {
-      const auto scope = current->trace().activate();
-      {
-        const WorkScope work = current->enter_work();
-        body(txn);
-      }
-      if (!current->needed_coordinator()) current->commit();
-    } catch (...) {
-      if (!current->needed_coordinator()) throw;
-    }
+  // Returns once an attempt has committed. Throws the error of the last attempt.
+  void run();
 
-    // Check the flag instead of relying on the exception. The body may have caught NeedsCoordinator, or
-    // thrown another exception in its place.
-    if (current->needed_coordinator()) throw NeedsCoordinator();
-    return true;
-  } catch (const NeedsCoordinator&) {
-    current->rollback();
-    current->throw_if_work_escaped();
-    if (!current->needed_coordinator()) throw;  // An enclosing run() has to repeat its transaction.
-    return run_attempt(core, name, options, body, attempts, /*needs_coordinator=*/true);
-  } catch (...) {
-    const std::exception_ptr thrown = current->rollback_after(std::current_exception());
-
-    // Being a deadlock victim does not count as an attempt, unless retries are disabled.
-    const bool is_deadlock_victim = !attempts->deadlock_winner.empty();
-    const bool can_retry =
-        !attempts->is_last_attempt || (is_deadlock_victim && options.retry.max_attempts > 1);
-    const bool will_retry = can_retry && should_retry(core, thrown);
-    current->await_rollback(will_retry);
-    if (!will_retry) std::rethrow_exception(thrown);
+ private:
+  [[nodiscard]] Target target() const {
+    return {state_->saga_cluster, options_.home || !state_->home_feature.empty(), options_.routing_key};
   }
-  return false;
+  [[nodiscard]] bool allows_retries() const { return options_.retry.max_attempts > 1; }
+  [[nodiscard]] bool has_time_after(std::chrono::milliseconds backoff) const {
+    return core_.clock().now() + backoff < last_start_;
+  }
+
+  [[nodiscard]] bool await_coordinator() const;
+  [[nodiscard]] std::shared_ptr<Initiator> begin_attempt() const;
+  void run_body(const std::shared_ptr<Initiator>& attempt) const;
+  // These two roll back a failed attempt. They return when the next one may begin, and otherwise throw.
+  void recover_from_need(Initiator& attempt);
+  void recover_from_error(Initiator& attempt, std::exception_ptr thrown);
+  // Returns the backoff before the next attempt, or nullopt if none may follow this error.
+  [[nodiscard]] std::optional<std::chrono::milliseconds> plan_retry(const std::exception_ptr& thrown);
+
+  ClientCore& core_;
+  const std::string_view name_;
+  const run_options& options_;
+  const std::function<void(tx&)>& body_;
+  const std::shared_ptr<RetryState> state_;
+  const Instant last_start_ = core_.clock().now() + bounded(options_.timeout);
+
+  std::uint32_t failures_ = 0;  // that count towards retry::max_attempts
+  std::uint32_t backoffs_ = 0;
+  std::size_t known_conflicts_ = 0;
+  bool needs_coordinator_ = false;  // as the previous attempt has shown
+};
+
+void RetryLoop::run() {
+  while (true) {
+    const std::shared_ptr<Initiator> attempt = begin_attempt();
+    attempt->set_retry_state(state_);
+
+    try {
+      run_body(attempt);
+      return;
+    } catch (const NeedsCoordinator&) {
+      recover_from_need(*attempt);
+    } catch (...) {
+      recover_from_error(*attempt, std::current_exception());
+    }
+  }
 }
 
-void run_attempts(ClientCore& core, std::string_view name, const run_options& options,
-                  const std::function<void(tx&)>& body, const std::shared_ptr<RetryState>& attempts) {
-  std::uint32_t failures = 0;
-  for (std::uint32_t attempt_number = 1;; ++attempt_number) {
-    const std::size_t conflicts_before = attempts->conflicts.size();
-    attempts->is_last_attempt = attempt_number >= options.retry.max_attempts;
-    if (run_attempt(core, name, options, body, attempts)) return;
+// A body that may run again waits only for an election. Any other waits until an outage is certain, because it would fail
+// if it began without a coordinator and then needed one.
+bool RetryLoop::await_coordinator() const {
+  if (core_.clusters().await_connection(target(), options_.stop)) return true;
+  return !allows_retries() &&
+         core_.clusters().connect(target(), last_start_, options_.stop).connection != nullptr;
+}
 
-    // No backoff after a conflict: the next attempt queues for the row lock.
-    if (attempts->conflicts.size() > conflicts_before) continue;
+// During an outage, an attempt begins without a coordinator, because single-database transactions need none, unless
+// they are registered.
+std::shared_ptr<Initiator> RetryLoop::begin_attempt() const {
+  core_.throw_if_forked();
+  if (options_.stop.stop_requested()) throw stopped(name_);
 
-    if (!attempts->deadlock_winner.empty()) {
-      core.outcomes().wait_for_winner(std::exchange(attempts->deadlock_winner, {}), options.stop);
-      --attempt_number;  // Being a deadlock victim does not count as an attempt.
-      continue;
-    }
-
-    ++failures;
-    core.sleep_for(core.backoff(options.retry, failures), options.stop);
+  if (needs_coordinator_ || options_.registered || await_coordinator()) {
+    return begin_transaction(core_, name_, options_, target());
   }
+  return std::make_shared<StandaloneInitiator>(core_, std::string(name_), options_);
+}
+
+void RetryLoop::run_body(const std::shared_ptr<Initiator>& attempt) const {
+  tx txn(attempt);
+  try {
+    const auto scope = attempt->trace().activate();
+    {
+      const WorkScope work = attempt->enter_work();
+      body_(txn);
+    }
+    if (!attempt->needed_coordinator()) attempt->commit();
+  } catch (...) {
+    if (!attempt->needed_coordinator()) throw;
+  }
+
+  // Check the flag instead of relying on the exception. The body may have caught NeedsCoordinator, or
+  // thrown another exception in its place.
+  if (attempt->needed_coordinator()) throw NeedsCoordinator();
+}
+
+// The move to a coordinator or to the home is no failure, and does not count as an attempt.
+void RetryLoop::recover_from_need(Initiator& attempt) {
+  attempt.rollback();
+  attempt.throw_if_work_escaped();
+
+  // The body may have used the transaction of an enclosing run().
+  if (!attempt.needed_coordinator()) throw NeedsCoordinator();
+
+  if (!allows_retries() || !has_time_after(/*backoff=*/{})) attempt.throw_unmet_need(target());
+  needs_coordinator_ = true;
+}
+
+void RetryLoop::recover_from_error(Initiator& attempt, std::exception_ptr thrown) {
+  thrown = attempt.rollback_after(thrown);
+  const std::optional<std::chrono::milliseconds> backoff = plan_retry(thrown);
+  attempt.await_rollback(backoff ? Initiator::Sequel::retry : sequel_of(thrown));
+
+  // The rollback may have used up the time.
+  if (!backoff || !has_time_after(*backoff)) std::rethrow_exception(thrown);
+
+  needs_coordinator_ = false;
+  if (!state_->deadlock_winner.empty())
+    core_.outcomes().wait_for_winner(state_->deadlock_winner, options_.stop);
+  if (backoff->count() > 0) core_.sleep_for(*backoff, options_.stop);
+}
+
+std::optional<std::chrono::milliseconds> RetryLoop::plan_retry(const std::exception_ptr& thrown) {
+  // Being a deadlock victim does not count as an attempt.
+  const bool is_deadlock_victim = !state_->deadlock_winner.empty();
+  if (!is_deadlock_victim) ++failures_;
+  if (!allows_retries() || failures_ >= options_.retry.max_attempts) return std::nullopt;
+
+  // A victim waits for the winner instead of a backoff. After a conflict, the next attempt queues for the row lock.
+  const bool has_new_conflict =
+      std::exchange(known_conflicts_, state_->conflicts.size()) < state_->conflicts.size();
+  const bool needs_backoff = !is_deadlock_victim && !has_new_conflict;
+  const auto backoff =
+      needs_backoff ? core_.backoff(options_.retry, ++backoffs_) : std::chrono::milliseconds::zero();
+
+  if (!has_time_after(backoff) || !should_retry(core_, thrown)) return std::nullopt;
+  return backoff;
 }
 
 }  // namespace
@@ -119,7 +179,7 @@ void run_until_committed(ClientCore& core, std::string_view name, const run_opti
   }
 
   try {
-    run_attempts(core, name, options, body, attempts);
+    RetryLoop(core, name, options, body, attempts).run();
     attempts->span.finish("committed");
   } catch (...) {
     attempts->span.finish_after(std::current_exception());
@@ -143,8 +203,10 @@ void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_tok
     attempts->saga_step = std::move(step);
   };
 
-  run_until_committed(core, command.resource, {.stop = std::move(stop), .traceparent = command.traceparent},
-                      run_step, attempts);
+  // A step is written to run several times, so a transient failure need not go back to the coordinator.
+  const run_options options{
+      .retry = {.max_attempts = 12}, .stop = std::move(stop), .traceparent = command.traceparent};
+  run_until_committed(core, command.resource, options, run_step, attempts);
 }
 
 }  // namespace vow::sdk

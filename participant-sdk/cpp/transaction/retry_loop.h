@@ -1,4 +1,4 @@
-// Begins transactions, and runs a function in new ones until one commits.
+// Begins transactions, and runs a function in one, or with retries in several until one commits.
 #pragma once
 
 #include <functional>

@@ -2,7 +2,7 @@
 //
 // Work in a single database needs no coordinator, and should not fail with it. But whether a body uses only one is
 // known only at its end. So it runs optimistically, and anything more throws NeedsCoordinator before any branch is
-// prepared. client::run() then rolls it back, and runs the body again with a coordinator.
+// prepared. client::run() then rolls it back, and fails, or runs the body again with a coordinator if it allows retries.
 #pragma once
 
 #include <string>

@@ -62,14 +62,17 @@ WorkScope Transaction::enter_work() {
 
 branch& Transaction::enlist(resource& target, access_mode mode) {
   const Gate::Operation operation(gate_, target.name());
-  const std::string name = branch_name(branch_path(), target.name());
-  if (branch* const existing = branches_.find(target.name(), name)) return *existing;
-
   try {
-    branch& created = begin_branch(target, name, mode);
+    auto lock = gate_.lock_open(target.name());
+    if (branch* const existing = branches_.find(lock, target.name())) {
+      uses_.check_branch(lock, target.name());
+      return *existing;
+    }
+
+    branch& created = begin_branch(std::move(lock), target, mode);
 
     // Throw if the gate was closed meanwhile, because the rollback is about to destroy the branch.
-    const auto lock = gate_.lock_open(target.name());
+    lock = gate_.lock_open(target.name());
     return created;
   } catch (...) {
     set_rollback_only(std::current_exception());
@@ -77,22 +80,35 @@ branch& Transaction::enlist(resource& target, access_mode mode) {
   }
 }
 
-branch& Transaction::begin_branch(resource& target, const std::string& name, access_mode mode) {
-  auto lock = gate_.lock();
+Transaction::BranchPlan Transaction::plan_branch(const Gate::Lock& lock, const std::string& resource,
+                                                 access_mode mode) {
+  // A shared branch is writable, because a later call may write in it.
+  if (shares_branch(lock, resource, mode)) {
+    uses_.add_branch(lock, resource, Use::Kind::shared);
+    return {resource, branch_name(shared_path, resource), access_mode::read_write, /*is_shared=*/true};
+  }
+
+  uses_.add_branch(lock, resource, mode == access_mode::read_only ? Use::Kind::read : Use::Kind::written);
+  return {resource, branch_name(context_.path, resource), mode, /*is_shared=*/false};
+}
+
+branch& Transaction::begin_branch(Gate::Lock lock, resource& target, access_mode mode) {
   const bool is_first = branches_.is_empty(lock);
   if (!is_first) before_distribution(lock);
   context_.check_deadline(target.name(), "begin");
 
+  const BranchPlan plan = plan_branch(lock, target.name(), mode);
   const bool is_two_phase = !is_first || !calls_.is_empty(lock) || is_known_elsewhere(lock);
   WaitTracker& tracker = waits_.add_branch(lock);
   lock.unlock();
 
-  const auto begin = [&](const preparation& id, access_mode chosen_mode) {
+  const auto begin = [&](const preparation& id) {
     auto work = target.database_->begin({.id = id,
                                          .deadline = deadline(),
-                                         .mode = chosen_mode,
+                                         .mode = plan.mode,
                                          .cancellation = tracker.cancellation(),
-                                         .is_two_phase = is_two_phase});
+                                         .is_two_phase = is_two_phase,
+                                         .is_shared = plan.is_shared});
     work->keep_alive(target.branch_dependencies());
     return work;
   };
@@ -100,8 +116,8 @@ branch& Transaction::begin_branch(resource& target, const std::string& name, acc
   // Tell the tracker while the branch begins, because the begin itself may wait.
   tracker.begin_enlist(target.name());
   try {
-    branch& created = open_branch(target.name(), name, mode, begin);
-    tracker.end_enlist({target.name(), created.session_id(), name});
+    branch& created = open_branch(plan, begin);
+    tracker.end_enlist({target.name(), created.session_id(), plan.name});
     if (mode == access_mode::read_write) rows_.lock_conflict_rows(created, target.name());
     return created;
   } catch (...) {
@@ -110,9 +126,8 @@ branch& Transaction::begin_branch(resource& target, const std::string& name, acc
   }
 }
 
-branch& Transaction::open_branch(const std::string& resource, const std::string& name, access_mode mode,
-                                 const BeginBranch& begin) {
-  return branches_.begin(resource, name, mode, [&](const preparation& id) { return begin(id, mode); });
+branch& Transaction::open_branch(const BranchPlan& plan, const BeginBranch& begin) {
+  return branches_.begin(plan.resource, plan.name, plan.mode, begin);
 }
 
 void Transaction::enlist_barrier(resource& target, const Branches::Make& make) {
@@ -155,34 +170,46 @@ bool Transaction::access_row(resource& target, const row_request& request) {
   }
 }
 
-std::pair<std::uint32_t, headers> Transaction::begin_call(std::string_view host, access_mode mode) {
-  if (!host.empty() && calls_.has_prepared_branch_at(host)) {
-    context_.core.warn_once(fmt::format(
-        "a transaction calls {} again, and that call cannot see or change what the earlier one wrote; if it "
-        "needs to, serve both with the option share, and send them over one keep-alive connection",
-        host));
+Transaction::NewCall Transaction::begin_call(std::string_view target, std::optional<call_mode> mode) {
+  NewCall call{.mode = mode.value_or(context_.calls)};
+  {
+    const auto lock = gate_.lock_open("another service");
+    before_distribution(lock);
+    before_call(lock);
+
+    waits_.add_call(lock);
+    call.index = calls_.add(lock, target, call.mode);
   }
 
-  const auto lock = gate_.lock_open("another service");
-  before_distribution(lock);
-  before_call(lock);
+  calls_.fail_on_error(call.index, [&] {
+    if (call.mode == call_mode::shared) admit_shared_call(call.index, target);
 
-  waits_.add_call(lock);
-  return calls_.add(lock, mode == access_mode::read_write ? host : "", waits_.held_resources(lock));
+    const auto lock = gate_.lock();
+    call.request = calls_.start(lock, call.index, waits_.held_resources(lock));
+  });
+  return call;
 }
 
-std::pair<std::uint32_t, headers> Transaction::begin_seata_call(std::string_view target) {
-  auto [index, request] = begin_call(/*host=*/{}, access_mode::read_write);
+void Transaction::admit_shared_call(std::uint32_t index, std::string_view target) {
+  if (context_.is_registered) throw registered_share(context_.xid, target);
+  calls_.await_turn(index);
+
+  // A failed call has rolled back its shared branch. The next one would report that loss as retryable, although the first
+  // failure may recur in each attempt.
+  gate_.throw_if_failed();
+  if (const auto cause = calls_.failure()) std::rethrow_exception(cause);
+}
+
+Transaction::NewCall Transaction::begin_seata_call(std::string_view target) {
+  NewCall call = begin_call(target, /*mode=*/{});
 
   // Record the call as failed, so that the transaction cannot commit without the service's work.
-  if (!context_.is_registered) {
-    const misuse failure = seata_needs_registered(context_.xid, target);
-    calls_.fail(index, std::make_exception_ptr(failure));
-    throw failure;
-  }
+  calls_.fail_on_error(call.index, [&] {
+    if (!context_.is_registered) throw seata_needs_registered(context_.xid, target);
+  });
 
-  calls_.set_seata(index);
-  return {index, std::move(request)};
+  calls_.set_seata(call.index);
+  return call;
 }
 
 std::uint64_t Transaction::take_lock(std::string_view name, const lock_options& /*options*/) {
@@ -245,6 +272,8 @@ void Transaction::leave_in_doubt() {
 // Rollbacks
 
 std::exception_ptr Transaction::recorded_error() {
+  if (auto refusal = calls_.refusal()) return refusal;
+
   // A deadlock victim's statement was interrupted, which may have caused any other error.
   if (auto deadlock = capture_exception([&] { waits_.throw_if_victim(); })) return deadlock;
   if (auto cause = gate_.rollback_cause()) return cause;
@@ -274,6 +303,8 @@ std::exception_ptr Transaction::rollback_after(std::exception_ptr thrown) {
   } catch (...) {
     // An application-defined exception is passed on unchanged.
   }
+
+  if (const auto refusal = calls_.refusal(); refusal && makes_caller_retry(thrown)) thrown = refusal;
 
   context_.span.set_error(thrown);
   rollback();

@@ -21,6 +21,7 @@
 
 #include <exception>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -76,9 +77,14 @@ class Transaction {
   // Executes a row operation. Returns false if the row is missing or has another version.
   [[nodiscard]] bool access_row(resource& target, const row_request& request);
 
-  // These return the index and the request headers of a new outgoing call.
-  [[nodiscard]] std::pair<std::uint32_t, headers> begin_call(std::string_view host, access_mode mode);
-  [[nodiscard]] std::pair<std::uint32_t, headers> begin_seata_call(std::string_view target);
+  struct NewCall {
+    std::uint32_t index = 0;
+    call_mode mode = call_mode::single;
+    headers request{};
+  };
+  // These record an outgoing call. After an exception, the transaction cannot commit.
+  [[nodiscard]] NewCall begin_call(std::string_view target, std::optional<call_mode> mode);
+  [[nodiscard]] NewCall begin_seata_call(std::string_view target);
 
   // These implement tx::lock() and tx::start_saga(). They throw misuse unless the role supports them.
   virtual std::uint64_t take_lock(std::string_view name, const lock_options& options);
@@ -98,16 +104,20 @@ class Transaction {
   [[nodiscard]] std::exception_ptr rollback_after(std::exception_ptr thrown);
   // Rolls back whatever has not committed and is not in doubt. Does not throw for branches that fail.
   void rollback();
-  // Waits a limited time until rollback() has taken effect in other services, if the role requires that. Throws if
-  // another client has committed the transaction, or if `will_retry` and the rollback has not finished.
-  virtual void await_rollback(bool /*will_retry*/) {}
   // Throws misuse if rollback() has found that the application committed a part of a branch by itself.
   void throw_if_work_escaped() const;
 
  protected:
   enum class State : std::uint8_t { active, preparing, in_doubt, committed, rolled_back };
+  // An XA branch that is about to be opened.
+  struct BranchPlan {
+    std::string resource;
+    std::string name;
+    access_mode mode = access_mode::read_write;
+    bool is_shared = false;
+  };
   // Begins a branch in a database.
-  using BeginBranch = std::function<std::unique_ptr<branch>(const preparation& id, access_mode mode)>;
+  using BeginBranch = std::function<std::unique_ptr<branch>(const preparation& id)>;
 
   Transaction(ClientCore& core, std::string name, run_options options);
 
@@ -119,10 +129,13 @@ class Transaction {
   virtual void before_call(const Gate::Lock&) {}
   // Returns whether another process may already know the xid, which rules out a commit in one phase.
   [[nodiscard]] virtual bool is_known_elsewhere(const Gate::Lock&) const { return true; }
-  // Returns the path from which the names of XA branches derive.
-  [[nodiscard]] virtual Path branch_path() const { return context_.path; }
-  [[nodiscard]] virtual branch& open_branch(const std::string& resource, const std::string& name,
-                                            access_mode mode, const BeginBranch& begin);
+  // Returns whether the work on a resource runs in the shared branch, instead of a branch of its own.
+  [[nodiscard]] virtual bool shares_branch(const Gate::Lock&, const std::string& /*resource*/,
+                                           access_mode) const {
+    return false;
+  }
+  // Adds the branch to branches_.
+  [[nodiscard]] virtual branch& open_branch(const BranchPlan& plan, const BeginBranch& begin);
   // Calls roll_back_here(), and sees to the branches in other processes. `was_open` is false if an earlier call or the
   // commit protocol has already ended the transaction.
   virtual void roll_back(bool was_open) = 0;
@@ -147,13 +160,18 @@ class Transaction {
   bool is_xid_exposed_ = false;  // guarded by the gate's mutex
   LockWaits waits_{context_};
   Branches branches_{context_, gate_};
-  Calls calls_{context_, gate_};
+  ResourceUses uses_{context_};
+  Calls calls_{context_, gate_, uses_};
   RowLocks rows_{context_, gate_, waits_};
   Callbacks callbacks_{context_, gate_};
   Requests requests_{context_};
 
  private:
-  [[nodiscard]] branch& begin_branch(resource& target, const std::string& name, access_mode mode);
+  [[nodiscard]] branch& begin_branch(Gate::Lock lock, resource& target, access_mode mode);
+  // Waits for the turn of a shared call. Throws if the call must not be sent.
+  void admit_shared_call(std::uint32_t index, std::string_view target);
+  // Chooses the branch for a resource, and records its use. Throws if the transaction has written the resource elsewhere.
+  [[nodiscard]] BranchPlan plan_branch(const Gate::Lock& lock, const std::string& resource, access_mode mode);
 };
 
 }  // namespace vow::sdk

@@ -120,7 +120,8 @@ class Shop {
         std::this_thread::sleep_for(30ms);
       };
       customers_.emplace_back([this, purchase](const std::stop_token& stop) {
-        while (!stop.stop_requested()) (void)client_.try_run("purchase", {.stop = stop}, purchase);
+        while (!stop.stop_requested())
+          (void)client_.try_run("purchase", {.retry = {.max_attempts = 12}, .stop = stop}, purchase);
       });
     }
   }

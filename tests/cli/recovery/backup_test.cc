@@ -9,6 +9,7 @@
 #include "tests/cli/terminal.h"
 #include "tests/support/eventually.h"
 #include "tests/support/read_file.h"
+#include "tests/support/retrying.h"
 
 #include "vow/client.h"
 
@@ -76,7 +77,9 @@ TEST_F(Backups, EmptyRestoreLosesEarlierTransactionsUnderTheOldId) {
   options.endpoints = cluster.addresses();
   options.log = [](log_level, std::string_view) {};
   client application(options);
-  const auto begin = [&] { return application.run("probe", [](tx& txn) { return std::string(txn.xid()); }); };
+  const auto begin = [&] {
+    return application.run("probe", retrying, [](tx& txn) { return std::string(txn.xid()); });
+  };
   const std::string lost = begin();
   const std::uint32_t cluster_id = txn::parse_xid(lost)->cluster_id;
 

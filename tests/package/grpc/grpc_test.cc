@@ -138,6 +138,19 @@ TEST_F(GrpcTest, CommitsTheWorkOfBothServices) {
   expect_committed(1);
 }
 
+TEST_F(GrpcTest, CarriesTheCallModeAndTheUses) {
+  const auto order_twice = [&](vow::tx& tx) {
+    for (int i = 0; i < 2; ++i) {
+      Counter::increment(orders_.enlist(tx));
+      (void)vow::grpc::call(tx, *stub_, &Payments::Stub::Pay, PayRequest());
+    }
+  };
+
+  EXPECT_THAT(shop_.try_run("order", {}, order_twice).error().what(), HasSubstr("VOW-5060"));
+  shop_.run("order", {.calls = vow::call_mode::shared}, order_twice);
+  expect_committed(2);
+}
+
 TEST_F(GrpcTest, ReplaysALostResponse) {
   method_ = [&](ServerContext& context, PayResponse& response) {
     const bool is_first = requests_ == 1;
@@ -261,7 +274,7 @@ TEST_F(GrpcTest, RetriesTheTransactionIfAServiceWithoutVowAborts) {
   method_ = [&](ServerContext& context, PayResponse& response) {
     return requests_ == 1 ? Status(grpc::ABORTED, "conflict") : serve(context, response);
   };
-  EXPECT_TRUE(order({}, {}));
+  EXPECT_TRUE(order({}, {.retry = {.max_attempts = 2}}));
   EXPECT_EQ(requests_, 2);
   expect_committed(1);
 }

@@ -9,6 +9,7 @@
 
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -27,7 +28,8 @@ TEST_F(LocallyFinishedBranches, AreReportedWithoutDatabaseLookup) {
   std::vector<std::thread> workers;
   for (int i = 0; i < threads; ++i) {
     workers.emplace_back([&] {
-      for (int n = 0; n < per_thread; ++n) app.run("add", [&](tx& txn) { stock.enlist(txn).add("pens", 1); });
+      for (int n = 0; n < per_thread; ++n)
+        app.run("add", retrying, [&](tx& txn) { stock.enlist(txn).add("pens", 1); });
     });
   }
   for (std::thread& worker : workers) worker.join();

@@ -22,16 +22,17 @@ class ShareTest : public ClusterFixture {
     connect(shop_);
     connect(payments_);
   }
+  static call shared_call(tx& txn) { return txn.call("payments", call_mode::shared); }
   // Debits the account. Stores the transaction's running total in `total`, unless that is null.
   reply pay(client& service, FakeResource& accounts, const headers& request, int* total = nullptr) {
     const auto work = [&](tx& txn) {
       accounts.enlist(txn).add("money", -10);
       if (total != nullptr) *total = accounts.enlist(txn).added("money");
     };
-    return service.serve("pay", request, work, {.share = true});
+    return service.serve("pay", request, work);
   }
   void order(tx& txn, int* total = nullptr) {
-    call payment_call = txn.call();
+    call payment_call = shared_call(txn);
     payment_call.complete(pay(payments_, accounts_, payment_call.headers(), total).headers);
   }
   void expect_balance(int amount) {
@@ -69,13 +70,14 @@ TEST_F(ShareTest, CommitsSequentialTransactions) {
 }
 
 TEST_F(ShareTest, HasNoEffectOnInitiator) {
-  payments_.run("pay", {.share = true}, [&](tx& txn) { accounts_.enlist(txn).add("money", -10); });
+  payments_.run("pay", {.calls = call_mode::shared, .share = true},
+                [&](tx& txn) { accounts_.enlist(txn).add("money", -10); });
   expect_balance(-10);
 }
 
 TEST_F(ShareTest, DeduplicatesRetriedCall) {
   shop_.run("order", [&](tx& txn) {
-    call payment_call = txn.call();
+    call payment_call = shared_call(txn);
     const reply first = pay(payments_, accounts_, payment_call.headers());
     const reply second = pay(payments_, accounts_, payment_call.headers());
     EXPECT_TRUE(second.replayed);
@@ -98,7 +100,7 @@ TEST_F(ShareTest, RollsBackIfCallerThrows) {
 TEST_F(ShareTest, RejectsCallAfterRollback) {
   tx txn = shop_.begin("order");
   const std::string xid = txn.xid();
-  const headers late = txn.call().headers();
+  const headers late = shared_call(txn).headers();
   shop_.rollback(txn);
   ASSERT_EQ(shop_.wait_for_outcome(xid, 30s), outcome::rolled_back);
   EXPECT_THROW((void)pay(payments_, accounts_, late), rolled_back);
@@ -127,7 +129,7 @@ TEST_F(ShareTest, RollsBackIfCallerIgnoresFailedCall) {
                            account_store_.set_fault_hook([](Step step, const std::string&) {
                              if (step == Step::work) throw std::logic_error("no such account");
                            });
-                           call payment_call = txn.call();
+                           call payment_call = shared_call(txn);
                            EXPECT_THROW((void)pay(payments_, accounts_, payment_call.headers()),
                                         std::logic_error);
                            payment_call.complete(
@@ -151,7 +153,7 @@ TEST_F(ShareTest, RollsBackIfLaterCallReachesAnotherInstance) {
   EXPECT_THROW(shop_.run("order", {.retry = retry::never()},
                          [&](tx& txn) {
                            order(txn);
-                           call payment_call = txn.call();
+                           call payment_call = shared_call(txn);
                            payment_call.complete(pay(other, accounts, payment_call.headers()).headers);
                          }),
                rolled_back);
@@ -168,7 +170,7 @@ TEST_F(ShareTest, AnotherInstanceFailsBeforeItsFirstStatement) {
     EXPECT_THROW((void)accounts.enlist(part), rolled_back);
     throw service::http_error(404, "no such account");
   };
-  EXPECT_THAT([&] { (void)other.serve("get", txn.call().headers(), look_up, {.share = true}); },
+  EXPECT_THAT([&] { (void)other.serve("get", shared_call(txn).headers(), look_up); },
               ::testing::ThrowsMessage<rolled_back>(::testing::HasSubstr("VOW-2109")));
 
   shop_.rollback(txn);
@@ -180,7 +182,7 @@ TEST_F(ShareTest, RollsBackIfInstanceExitsBeforeCommit) {
   auto accounts = std::make_unique<FakeResource>(*passing, "passing-db", account_store_);
   EXPECT_THROW(shop_.run("order", {.timeout = 2s, .retry = retry::never()},
                          [&](tx& txn) {
-                           call payment_call = txn.call();
+                           call payment_call = shared_call(txn);
                            payment_call.complete(pay(*passing, *accounts, payment_call.headers()).headers);
                            accounts.reset();
                            passing.reset();
@@ -210,7 +212,7 @@ TEST_F(ShareTest, RollsBackImmediatelyOnLeaderChange) {
   ASSERT_TRUE(eventually([&] { return account_store_.scans > 0; }))
       << "the initial recovery scan did not run";
   const auto place_order = [&](tx& txn) {
-    call payment_call = txn.call();
+    call payment_call = shared_call(txn);
     payment_call.complete(pay(bank, accounts, payment_call.headers()).headers);
     cluster_.stop(0);
     cluster_.start(0);
@@ -244,9 +246,9 @@ TEST_F(ShareTest, RollsBackIfCommandReachesAnotherInstance) {
 
 TEST_F(ShareTest, AllowsReadOnlyBranch) {
   shop_.run("look", [&](tx& txn) {
-    call read_call = txn.call();
+    call read_call = shared_call(txn);
     const auto work = [&](tx& sub_txn) { (void)accounts_.enlist(sub_txn); };
-    read_call.complete(payments_.serve("look", read_call.headers(), work, {.share = true}).headers);
+    read_call.complete(payments_.serve("look", read_call.headers(), work).headers);
   });
   expect_balance(0);
 }

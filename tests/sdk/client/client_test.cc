@@ -11,6 +11,7 @@
 #include "participant-sdk/cpp/support/errors.h"
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -99,7 +100,8 @@ TEST_F(OneClient, RollsBackIfPrepareFails) {
   order_store_.set_fault_hook([](Step step, const std::string&) {
     if (step == Step::prepare) throw std::runtime_error("disk full");
   });
-  EXPECT_THROW(client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); }), std::runtime_error);
+  EXPECT_THROW(client_.run("move", retrying, [&](tx& txn) { move(stock_, orders_, txn); }),
+               std::runtime_error);
   expect_moved(0);
 }
 
@@ -109,7 +111,7 @@ TEST_F(OneClient, RetriesTransientErrors) {
     if (step == Step::work && deadlocks-- > 0) throw std::runtime_error("deadlock");
   });
   int attempts = 0;
-  client_.run("move", [&](tx& txn) {
+  client_.run("move", retrying, [&](tx& txn) {
     ++attempts;
     move(stock_, orders_, txn);
   });
@@ -133,7 +135,7 @@ TEST_F(OneClient, SendsLabelsAndLinksARetryToTheFirstAttempt) {
     if (step == Step::work && deadlocks-- > 0) throw std::runtime_error("deadlock");
   });
   std::vector<std::string> xids;
-  client_.run("move", {.labels = {{"order", "4711"}}}, [&](tx& txn) {
+  client_.run("move", {.retry = retrying.retry, .labels = {{"order", "4711"}}}, [&](tx& txn) {
     xids.push_back(txn.xid());
     move(stock_, orders_, txn);
   });
@@ -151,7 +153,7 @@ TEST_F(OneClient, RetriesPhaseTwoInBackground) {
   order_store_.set_fault_hook([&](Step step, const std::string&) {
     if (step == Step::commit && down) throw std::runtime_error("the database is down");
   });
-  client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); });
+  client_.run("move", retrying, [&](tx& txn) { move(stock_, orders_, txn); });
   EXPECT_EQ(stock_store_.stock("thing"), -1);
   EXPECT_EQ(order_store_.prepared(), 1u);
   down = false;
@@ -191,7 +193,7 @@ TEST_F(OneClient, RollsBackPreparedBranchWithoutVote) {
 
 TEST_F(OneClient, RecoversDatabasesIndependently) {
   std::string xid;
-  client_.run("look", [&](tx& txn) { xid = txn.xid(); });
+  client_.run("look", retrying, [&](tx& txn) { xid = txn.xid(); });
   std::atomic<bool> hangs{true};
   std::atomic<int> waiting{0};
   stock_store_.set_fault_hook([&](Step step, const std::string&) {
@@ -210,7 +212,7 @@ TEST_F(OneClient, RecoversDatabasesIndependently) {
 // A process that restarts right after a crash must not wait a full recovery interval.
 TEST_F(OneClient, RescansAtStartupForYoungBranches) {
   std::string xid;
-  client_.run("look", [&](tx& txn) { xid = txn.xid(); });
+  client_.run("look", retrying, [&](tx& txn) { xid = txn.xid(); });
   FakeStore orphan_store(FakeStore::Ages::actual);
   orphan_store.prepare(preparation{xid, "b", 1}.name(), {{"thing", 1'000}});
   client_options rare_recovery = options("seldom");
@@ -294,7 +296,8 @@ TEST_F(OneClient, SupportsConcurrentThreads) {
   std::vector<std::thread> threads;
   for (int i = 0; i < 16; ++i) {
     threads.emplace_back([&] {
-      for (int n = 0; n < 50; ++n) client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); });
+      for (int n = 0; n < 50; ++n)
+        client_.run("move", retrying, [&](tx& txn) { move(stock_, orders_, txn); });
     });
   }
   for (std::thread& thread : threads) thread.join();
@@ -306,7 +309,7 @@ TEST_F(OneClient, SurvivesLeaderChanges) {
   std::atomic<int> moved{0};
   std::thread mover([&] {
     while (!stopping) {
-      client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); });
+      client_.run("move", retrying, [&](tx& txn) { move(stock_, orders_, txn); });
       ++moved;
     }
   });
@@ -341,18 +344,20 @@ TEST_F(OneClient, RunsLocalTransactionsWithoutCoordinator) {
     ++attempts;
     stock_.enlist(txn).add("thing", -1);
   };
-  client_.run("take", take);
-  client_.run("take", take);
+  client_.run("take", retrying, take);
+  client_.run("take", {.timeout = 300ms}, take);  // Without retries, it first waits for the coordinator.
   EXPECT_EQ(attempts, 2);
   EXPECT_EQ(stock_store_.stock("thing"), -2);
-  client_.run("look", [&](tx& txn) { (void)orders_.enlist(txn); });
+  client_.run("look", retrying, [&](tx& txn) { (void)orders_.enlist(txn); });
 
-  // A transaction that needs the coordinator waits for it and is retried with an xid that the coordinator
-  // knows.
-  const auto result = client_.try_run("move", {.timeout = 300ms, .retry = retry::never()},
-                                      [&](tx& txn) { move(stock_, orders_, txn); });
-  ASSERT_FALSE(result.ok());
-  EXPECT_EQ(result.error().code(), "VOW-5001");
+  // A transaction that needs the coordinator fails. With retries, it first waits for another attempt.
+  for (const retry& policy : {retry::never(), retrying.retry}) {
+    const auto result = client_.try_run("move", {.timeout = 300ms, .retry = policy},
+                                        [&](tx& txn) { move(stock_, orders_, txn); });
+    ASSERT_FALSE(result.ok());
+    EXPECT_EQ(result.error().code(), "VOW-5001");
+  }
+
   // This holds even if the application swallows the error from the second database, because it would have
   // written there if a coordinator had been available.
   const auto ignore_error = [&](tx& txn) {

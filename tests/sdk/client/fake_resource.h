@@ -196,7 +196,9 @@ class FakeResource final : public resource {
   FakeResource(client& owner, std::string name, FakeStore& store)
       : resource(owner, std::move(name), std::make_unique<FakeDatabase>(store)) {}
 
-  FakeBranch& enlist(tx& transaction) { return static_cast<FakeBranch&>(branch_for(transaction)); }
+  FakeBranch& enlist(tx& transaction, access_mode mode = access_mode::read_write) {
+    return static_cast<FakeBranch&>(branch_for(transaction, mode));
+  }
 };
 
 }  // namespace vow::sdk

@@ -5,6 +5,7 @@
 #include "common/types/generated_key.h"
 #include "participant-sdk/cpp/support/errors.h"
 #include "tests/sdk/clusters/fixture.h"
+#include "tests/support/retrying.h"
 #include "tests/support/sqlite_query.h"
 
 #include "vow/sqlite.h"
@@ -37,7 +38,7 @@ class HomeTest : public ClustersTest {
     std::latch both(2);
     std::atomic<int> runs{0};
     const auto cross = [&](std::size_t index, sqlite::resource& one, sqlite::resource& other) {
-      app.run("cross", {.routing_key = key_for(app, index)}, [&](tx& txn) {
+      app.run("cross", {.retry = retrying.retry, .routing_key = key_for(app, index)}, [&](tx& txn) {
         EXPECT_EQ(cluster_of(txn.xid()), index);
         sqlite::run(one.enlist(txn), "update counter set n = n + 1");
         if (runs++ < 2) both.arrive_and_wait();
@@ -142,7 +143,7 @@ TEST_F(HomeTest, RunMovesToTheHomeForALock) {
   FakeStore store;
   FakeResource seats(app, "seats", store);
   ASSERT_TRUE(serves_on(app, "seats", {0, 1, 2}));
-  const run_options elsewhere{.retry = retry::never(), .routing_key = key_for(app, 1)};
+  const run_options elsewhere{.retry = {.max_attempts = 2}, .routing_key = key_for(app, 1)};
   std::vector<std::size_t> attempts;
   app.run("book", elsewhere, [&](tx& txn) {
     attempts.push_back(cluster_of(txn.xid()));
@@ -163,13 +164,27 @@ TEST_F(HomeTest, RunMovesToTheHomeForALock) {
   EXPECT_GT(app.begin("book", {.home = true}).lock("flight"), 0u);
 }
 
+TEST_F(HomeTest, RunWithoutRetriesNamesTheOptionForTheHome) {
+  client app(options({0, 1, 2}));
+  ASSERT_TRUE(places_on(app, {0, 1, 2}));
+
+  int attempts = 0;
+  const auto book = [&](tx& txn) {
+    ++attempts;
+    txn.lock("flight");
+  };
+  const auto failure = error_of<misuse>([&] { app.run("book", {.routing_key = key_for(app, 1)}, book); });
+  EXPECT_EQ(failure.remedy(), "set run_options::home");
+  EXPECT_EQ(attempts, 1);
+}
+
 TEST_F(HomeTest, ALockWithinANestedRunMovesItsOwnTransaction) {
   client app(options({0, 1, 2}));
   ASSERT_TRUE(places_on(app, {0, 1, 2}));
   std::vector<std::size_t> attempts;
-  app.run("outer", {.routing_key = key_for(app, 1)}, [&](tx& outer) {
+  app.run("outer", {.retry = retrying.retry, .routing_key = key_for(app, 1)}, [&](tx& outer) {
     const without_transaction independent;
-    app.run("inner", [&](tx&) {
+    app.run("inner", retrying, [&](tx&) {
       attempts.push_back(cluster_of(outer.xid()));
       if (attempts.size() < 10) outer.lock("flight");
     });
@@ -219,7 +234,7 @@ TEST_F(HomeTest, LockInASagaStepNeedsASagaOnTheHome) {
   EXPECT_EQ(starter.start_saga(booking, {}, {.wait = 20s, .routing_key = key, .home = true}).state,
             saga_state::completed);
   const auto start = [](tx& txn) { return txn.start_saga(nap, {}, {.home = true}); };
-  EXPECT_EQ(cluster_of(starter.run("start", {.routing_key = key}, start)), home);
+  EXPECT_EQ(cluster_of(starter.run("start", {.retry = retrying.retry, .routing_key = key}, start)), home);
 }
 
 TEST_F(HomeTest, LockInASagaStepOnTheHomeWaitsForItsOutage) {

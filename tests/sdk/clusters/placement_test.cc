@@ -3,6 +3,7 @@
 #include <thread>
 
 #include "tests/sdk/clusters/fixture.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -13,7 +14,7 @@ using ::testing::HasSubstr;
 struct Bank {
   Bank(const client_options& options, FakeStore& from_store, FakeStore& to_store)
       : app(options), from(app, "from", from_store), to(app, "to", to_store) {}
-  std::string transfer(const run_options& options = {}) {
+  std::string transfer(const run_options& options = retrying) {
     return app.run("transfer", options, [&](tx& txn) {
       from.enlist(txn).add("units", -1);
       to.enlist(txn).add("units", 1);
@@ -89,7 +90,7 @@ TEST_F(PlacementTest, AddingAndDrainingUnderLoadFailsNoRun) {
   add_cluster();
   Bank bank(options({0, 1, 2}), from_, to_);
   {
-    const auto load = start_load(bank, {});
+    const auto load = start_load(bank, retrying);
     EXPECT_TRUE(keeps_committing(0) && keeps_committing(1));
     EXPECT_EQ(commits_[2], 0);
     set_drained(2, false);
@@ -117,7 +118,7 @@ TEST_F(PlacementTest, StoppingOneClusterUnderLoadAffectsOnlyItsTransactions) {
   });
   bank.app.run("decided", {.routing_key = key}, [&](tx& txn) { stock_db.enlist(txn).add("decided", 1); });
   {
-    const auto load = start_load(bank, {.timeout = 1s, .outcome_timeout = 0s});
+    const auto load = start_load(bank, {.timeout = 1s, .retry = retrying.retry, .outcome_timeout = 0s});
     ASSERT_TRUE(keeps_committing(2));
     clusters_[2].stop(0);
     EXPECT_TRUE(keeps_committing(0) && keeps_committing(1));
@@ -168,7 +169,7 @@ TEST_F(PlacementTest, AvoidsAnOverloadedCluster) {
   set_drained(1, false);
   Bank bank(options({0, 1}), from_, to_);
   ASSERT_TRUE(serves_on(bank.app, "to", {0, 1}));
-  EXPECT_EQ(cluster_of(bank.transfer({.routing_key = key_for(bank.app, 1)})), home);
+  EXPECT_EQ(cluster_of(bank.transfer({.retry = retrying.retry, .routing_key = key_for(bank.app, 1)})), home);
   EXPECT_TRUE(places_on(bank.app, {0, 1}));
 }
 
@@ -180,12 +181,12 @@ TEST_F(PlacementTest, ServiceFollowsTheXidAndRejectsAnUnconfiguredCluster) {
   int payments_made = 0;
   const auto pay = [&](std::size_t index, bool share) {
     shop.run("order", {.retry = retry::never(), .routing_key = key_for(shop, index)}, [&](tx& txn) {
-      call request = txn.call();
+      call request = txn.call("payments", share ? call_mode::shared : call_mode::single);
       const auto charge = [&](tx& served) {
         ++payments_made;
         accounts.enlist(served).add("units", 1);
       };
-      request.complete(payments.serve("pay", request.headers(), charge, {.share = share}).headers);
+      request.complete(payments.serve("pay", request.headers(), charge).headers);
     });
   };
   ASSERT_TRUE(places_on(shop, {0, 1, 2}) && places_on(payments, {0, 1}));
@@ -239,9 +240,9 @@ TEST_F(PlacementTest, VoteThatWaitsForALostClusterDelaysNoOtherCluster) {
   ASSERT_TRUE(serves_on(payments, "accounts", {0, 1}) && places_on(shop, {0, 1}));
   const auto pay = [&](const run_options& options) {
     return shop.try_run("order", options, [&](tx& txn) {
-      call request = txn.call();
+      call request = txn.call("payments", call_mode::shared);
       const auto charge = [&](tx& served) { accounts.enlist(served).add("units", 1); };
-      request.complete(payments.serve("pay", request.headers(), charge, {.share = true}).headers);
+      request.complete(payments.serve("pay", request.headers(), charge).headers);
     });
   };
   std::atomic<int> prepares{0};

@@ -199,7 +199,7 @@ TEST_F(NamedLocks, RollbackAfterLeaseExpiryNamesTheLease) {
 TEST_F(NamedLocks, DeadlockVictimIsRetried) {
   std::atomic<int> attempts{0};
   const auto lock_both = [&](const char* first, const char* second) {
-    ann_.run("both", [&](tx& txn) {
+    ann_.run("both", retrying, [&](tx& txn) {
       txn.lock(first);
       ++attempts;
       EXPECT_TRUE(eventually([&] { return attempts >= 2; }));

@@ -78,9 +78,12 @@ class JoinTest : public RegisteredTest {
     serve_in(order_, body, options);
   }
   void pay() { pay_in(order_); }
-  // Returns the code of the commit's error, or an empty string.
+  // Returns the code of the commit's error, or an empty string. The commit does not wait for a rollback, so VOW-5074 may
+  // quote that error.
   std::string commit() {
-    return code_of([&] { shop_.commit(order_); });
+    const std::string text = thrown_text([&] { shop_.commit(order_); });
+    const std::size_t start = text.starts_with("VOW-5074") ? text.find("VOW-", 1) : 0;
+    return text.substr(start, std::string_view("VOW-0000").size());
   }
 
   client shop_{cluster_.options("shop")};

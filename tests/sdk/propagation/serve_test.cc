@@ -11,6 +11,7 @@
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/support/error_text.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -189,7 +190,7 @@ TEST_F(ServeTest, RollsBackBothIfServiceThrows) {
 }
 
 TEST_F(ServeTest, DeduplicatesRetriedRequest) {
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     order(txn, [&](const headers& request) {
       const reply first = pay(request);
       const reply second = pay(request);
@@ -205,7 +206,7 @@ TEST_F(ServeTest, DeduplicatesRetriedRequest) {
 }
 
 TEST_F(ServeTest, DeduplicatesConcurrentRetry) {
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     order(txn, [&](const headers& request) {
       headers other;
       std::thread repeated([&] { other = pay(request).headers; });
@@ -265,7 +266,7 @@ TEST_F(ServeTest, FailsRetryIfResponseIsTooLargeToCache) {
     });
   };
   constexpr std::size_t max_cached_bytes = 64 << 10;
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     order(txn, [&](const headers& request) {
       EXPECT_EQ(pay_with_body(request, max_cached_bytes).body.size(), max_cached_bytes);
       return pay_with_body(request, max_cached_bytes).headers;
@@ -312,7 +313,7 @@ TEST_F(ServeTest, ReportsTransientErrorAsRetryableRollback) {
   account_store_.set_fault_hook([this](FakeStore::Step step, const std::string&) {
     if (step == FakeStore::Step::work && requests_ == 1) throw std::runtime_error("deadlock");
   });
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     order(txn, [&](const headers& request) {
       try {
         return pay(request).headers;
@@ -340,7 +341,7 @@ TEST_F(ServeTest, RetriesIfAnotherInstanceServedRequest) {
       throw already_prepared({.code = "VOW-5012", .message = "it is there", .remedy = {}, .xid = found.xid},
                              found);
   });
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     order(txn, [&](const headers& request) {
       try {
         return pay(request).headers;
@@ -357,7 +358,7 @@ TEST_F(ServeTest, RetriesIfAnotherInstanceServedRequest) {
 
 TEST_F(ServeTest, RejectsRetryOnAnotherInstanceAfterCommit) {
   headers sent;
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     order(txn, [&](const headers& request) {
       sent = request;
       return pay(request).headers;
@@ -431,7 +432,7 @@ TEST_F(ServeTest, SupportsParallelCalls) {
   FakeStore store;
   FakeResource items(stock, "things-db", store);
   std::atomic<int> running = 0;
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     const auto call_service = [&](client& service, FakeResource& target, const char* key) {
       call service_call = txn.call();
       const auto work = [&](tx& sub_txn) {

@@ -12,6 +12,7 @@
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/rows/all_databases.h"
 #include "tests/sdk/support/error_text.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -105,7 +106,7 @@ TYPED_TEST(SagasTest, CompensateIfStepRefuses) {
 }
 
 TYPED_TEST(SagasTest, RetryFailedSteps) {
-  this->client_.run("begin", [&](tx& txn) {
+  this->client_.run("begin", retrying, [&](tx& txn) {
     txn.start_saga(R"({"name": "sale", "steps": [
       {"name": "a", "call": "prices/raise", "input": "fail twice", "retry": {"initial_backoff": "1ms"}}]})");
   });
@@ -168,7 +169,7 @@ TYPED_TEST(SagasTest, SupportTransactionAsStep) {
   };
   this->prices_->saga_transaction("buy", change(1), change(-1));
   const auto run_saga = [&](const char* last) {
-    const std::string id = this->client_.run("begin alone", [&](tx& txn) {
+    const std::string id = this->client_.run("begin alone", retrying, [&](tx& txn) {
       return txn.start_saga(R"({"name": "sale", "input": )" + std::string(last) + R"(, "steps": [
         {"name": "a", "call": "prices/buy", "input": 1, "retry": {"initial_backoff": "1ms"}},
         {"name": "b", "call": "prices/raise", "input": "$.input"}]})");
@@ -212,7 +213,7 @@ TEST_F(SagasInSqlite, SupportResourceWithoutDatabase) {
 
 TEST_F(SagasInSqlite, ResumeAfterCoordinatorRestart) {
   this->prices_.reset();  // no step can run before the restart
-  this->client_.run("begin", [&](tx& txn) { txn.start_saga(three_steps); });
+  this->client_.run("begin", retrying, [&](tx& txn) { txn.start_saga(three_steps); });
   (void)this->cluster_.restart_ms();
   this->prices_ = this->db_.serve(this->client_);
   this->serve();
@@ -229,7 +230,7 @@ TEST_F(SagasInSqlite, ResumeStepRunningDuringLeaderChange) {
     if (++attempts == 1) throw std::runtime_error("not yet");
     while (!may_finish) std::this_thread::sleep_for(std::chrono::milliseconds(5));
   });
-  const std::string id = this->client_.run("begin", [&](tx& txn) {
+  const std::string id = this->client_.run("begin", retrying, [&](tx& txn) {
     return txn.start_saga(R"({"name": "sale", "steps": [
       {"name": "a", "call": "prices/slow", "pivot": true, "retry": {"initial_backoff": "1ms"}}]})");
   });
@@ -253,7 +254,7 @@ TEST_F(SagasInSqlite, DoNotDelayResourceDestruction) {
                  std::string(R"({"after": [], "call": "prices/wait", "compensate": "none", "name": "s)") +
                  std::to_string(i) + "\"}";
   for (int i = 0; i < 5; ++i)
-    this->client_.run("begin",
+    this->client_.run("begin", retrying,
                       [&](tx& txn) { txn.start_saga(R"({"name": "sale", "steps": [)" + step_list + "]}"); });
   const int before = steps;
   this->prices_.reset();

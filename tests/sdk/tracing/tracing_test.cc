@@ -9,6 +9,7 @@
 #include "tests/sdk/tracing/recording_tracer.h"
 #include "tests/support/eventually.h"
 #include "tests/support/http_service.h"
+#include "tests/support/retrying.h"
 
 #include "vow/poco.h"
 #include "vow/testing.h"
@@ -52,11 +53,10 @@ class TracingTest : public ::testing::Test {
   client payments_{traced(cluster_.options("payments"), tracer_)};
   FakeResource orders_{shop_, "orders-db", order_store_};
   FakeResource accounts_{payments_, "accounts-db", account_store_};
-  std::atomic<bool> shares_{false};
   testing::HttpService service_{
       [this](testing::HTTPServerRequest& request, testing::HTTPServerResponse& response) {
         poco::serve(payments_, "pay", request, response,
-                    [&](tx& txn) { accounts_.enlist(txn).add("money", -10); }, {.share = shares_});
+                    [&](tx& txn) { accounts_.enlist(txn).add("money", -10); });
       }};
 };
 
@@ -83,8 +83,7 @@ TEST_F(TracingTest, TransactionIsOneTreeAcrossServices) {
 }
 
 TEST_F(TracingTest, SharedBranchIsPreparedInTheTrace) {
-  shares_ = true;
-  shop_.run("order", [&](tx& txn) { order(txn); });
+  shop_.run("order", {.calls = call_mode::shared}, [&](tx& txn) { order(txn); });
   EXPECT_TRUE(finishes("transaction/attempt/prepare accounts-db: prepared"));
 }
 
@@ -100,7 +99,7 @@ TEST_F(TracingTest, RollbackReachesServiceInTheTrace) {
 
 TEST_F(TracingTest, EachAttemptHasASpan) {
   int attempts = 0;
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     (void)orders_.enlist(txn);
     if (++attempts == 1) throw std::runtime_error("deadlock");
   });
@@ -141,7 +140,7 @@ TEST_F(TracingTest, CurrentSpanIsTheParent) {
 }
 
 TEST_F(TracingTest, MalformedContextIsIgnored) {
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     call outgoing = txn.call();
     headers request = outgoing.headers();
     request.at("traceparent") += "\r\nx: y";
@@ -160,7 +159,7 @@ TEST_F(TracingTest, SagaKeepsTraceAcrossLeaders) {
   hotels.saga_step(
       "pay", [](const branch_info&, std::string&) { throw refused("no funds"); },
       [](const branch_info&, std::string&) {});
-  const std::string saga = shop_.run("trip", [](tx& txn) {
+  const std::string saga = shop_.run("trip", retrying, [](tx& txn) {
     return txn.start_saga(
         R"({"name": "trip", "steps": [{"name": "approval", "wait_for": {"signal": "approval"}},
       {"name": "book", "call": "hotels/book"}, {"name": "pay", "call": "hotels/pay"}]})");

@@ -7,6 +7,7 @@
 
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -118,10 +119,13 @@ TEST_F(BeginTest, DestructorWaitsForAsyncRuns) {
       stock_->enlist(txn).add("thing", -1);
       orders_->enlist(txn).add("thing", 1);
     };
-    client_->run_async("move", move, [&](const std::exception_ptr& failure) {
-      EXPECT_EQ(error_message(failure), "");
-      ++done;
-    });
+    client_->run_async(
+        "move", move,
+        [&](const std::exception_ptr& failure) {
+          EXPECT_EQ(error_message(failure), "");
+          ++done;
+        },
+        retrying);
   }
   client_.reset();
   EXPECT_EQ(done, 100);

@@ -8,6 +8,7 @@
 
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -26,14 +27,14 @@ class CompletionCallbacks : public ClusterFixture {
     txn.after_rollback([this, label] { events_.push_back(label + " rolled back"); });
   }
   // Calls another process, which registers its own callbacks.
-  void pay(tx& txn, const run_options& options = {}) {
+  void pay(tx& txn) {
     call payment_call = txn.call();
     const auto work = [&](tx& sub_txn) {
       accounts_.enlist(sub_txn).add("money", -10);
       sub_txn.after_commit([this] { ++remote_commits_; });
       sub_txn.after_rollback([this] { ++remote_rollbacks_; });
     };
-    payment_call.complete(payments_.serve("pay", payment_call.headers(), work, options).headers);
+    payment_call.complete(payments_.serve("pay", payment_call.headers(), work).headers);
   }
 
   FakeStore order_store_;
@@ -64,7 +65,7 @@ TEST_F(CompletionCallbacks, RunOnceForActualOutcome) {
 
 TEST_F(CompletionCallbacks, AreScopedToOneAttempt) {
   int attempts = 0;
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     orders_.enlist(txn).add("order", 1);
     add_callbacks(txn, std::to_string(++attempts));
     if (attempts == 1) throw std::runtime_error("deadlock");
@@ -102,16 +103,16 @@ TEST_F(CompletionCallbacks, BeforePrepareRunsInsideTransaction) {
 // Covers both separate and shared branches.
 TEST_F(CompletionCallbacks, RunInCalledService) {
   int rounds = 0;
-  for (const bool share : {false, true}) {
+  for (const call_mode mode : {call_mode::single, call_mode::shared}) {
     ++rounds;
-    const run_options opts{.share = share};
-    shop_.run("order", [&](tx& txn) { pay(txn, opts); });
+    const run_options opts{.calls = mode};
+    shop_.run("order", opts, [&](tx& txn) { pay(txn); });
     EXPECT_TRUE(eventually([&] { return remote_commits_ == rounds; }));
     const auto failing = [&](tx& txn) {
-      pay(txn, opts);
+      pay(txn);
       throw std::logic_error("application error");
     };
-    EXPECT_THROW(shop_.run("order", failing), std::logic_error);
+    EXPECT_THROW(shop_.run("order", opts, failing), std::logic_error);
     EXPECT_TRUE(eventually([&] { return remote_rollbacks_ == rounds; }));
   }
   EXPECT_EQ(remote_commits_, 2);

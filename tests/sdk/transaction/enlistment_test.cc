@@ -10,6 +10,7 @@
 
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -68,7 +69,7 @@ TEST_F(EnlistmentTest, CaughtFailurePreventsCommit) {
 
 TEST_F(EnlistmentTest, CaughtFailureIsRetriedIfRetryable) {
   fail_next_payment(/*is_retryable=*/true);
-  client_.run("buy", [&](tx& txn) { order_and_ignore_failed_payment(txn); });
+  client_.run("buy", retrying, [&](tx& txn) { order_and_ignore_failed_payment(txn); });
   EXPECT_EQ(ignored_errors_, 1);
   expect_purchases(1);
 }
@@ -94,7 +95,7 @@ TEST_F(EnlistmentTest, ThreadsEnlistTwoDatabasesInParallel) {
 
   constexpr int purchases = 200;
   for (int i = 0; i < purchases; ++i) {
-    client_.run("buy", [&](tx& txn) {
+    client_.run("buy", retrying, [&](tx& txn) {
       auto ordered = std::async(std::launch::async, [&] { order(txn); });
       auto paid = std::async(std::launch::async, [&] { pay(txn); });
       ordered.get();
@@ -112,7 +113,7 @@ TEST_F(EnlistmentTest, ThreadsShareTheBranchOfOneDatabase) {
     (void)eventually([&] { return begun > 1; }, std::chrono::milliseconds(1), std::chrono::milliseconds(200));
   };
 
-  client_.run("buy", [&](tx& txn) {
+  client_.run("buy", retrying, [&](tx& txn) {
     auto other = std::async(std::launch::async, [&] { return &payments_.enlist(txn); });
     const FakeBranch* const own = &payments_.enlist(txn);
     EXPECT_EQ(other.get(), own);
@@ -140,7 +141,7 @@ TEST_F(EnlistmentTest, ThreadsAddCallbacksCallsAndLocks) {
     request.complete(client_.serve("pay", request.headers(), [&](tx& part) { pay(part); }).headers);
   };
 
-  client_.run("buy", {.retry = retry::never()}, [&](tx& txn) {
+  client_.run("buy", {.calls = call_mode::separate}, [&](tx& txn) {
     std::vector<std::future<void>> tasks;
     while (std::ssize(tasks) < threads) tasks.push_back(std::async(std::launch::async, [&] { work(txn); }));
     for (std::future<void>& task : tasks) task.get();

@@ -10,6 +10,7 @@
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/support/error_text.h"
+#include "tests/support/retrying.h"
 
 #include "vow/relay.h"
 
@@ -124,7 +125,7 @@ TEST_F(ResultTest, DecisionOverridesItsValue) {
 TEST_F(ResultTest, RollbackReturnsTheValueWithoutARetry) {
   int attempts = 0;
   std::string callbacks;
-  const std::unique_ptr<int> missing = client_.run("buy", [&](tx& txn) {
+  const std::unique_ptr<int> missing = client_.run("buy", retrying, [&](tx& txn) {
     ++attempts;
     buy(txn);
     txn.after_commit([&] { callbacks += "commit"; });
@@ -144,7 +145,7 @@ TEST_F(ResultTest, StatusDoesNotHideATransientFailure) {
     throw rolled_back({.code = "T", .message = "no connection", .remedy = {}, .xid = {}, .retryable = true});
   };
 
-  const std::error_code status = client_.run("buy", [&](tx& txn) {
+  const std::error_code status = client_.run("buy", retrying, [&](tx& txn) {
     try {
       buy(txn);
       return std::error_code();

@@ -115,6 +115,83 @@ TEST_F(UnservedVoteTest, XidThatCannotCommitGetsItsUsualResponse) {
   EXPECT_EQ(send(stateless_vote(earlier)).reason, txn::Reason::leader_changed);
 }
 
+// A stateless participant has enlisted the branch `a` through a session that serves no resource.
+class StatelessSharingTest : public UnservedVoteTest {
+ protected:
+  void SetUp() override {
+    node.advance(reconnect_ms);
+    holder = open_session();
+    xid = begin();
+    const txn::Enlistment enlistment{xid, preparation("a").branch, "db", holder, enlistment_number};
+    ASSERT_EQ(coordinator().transactions().enlist(enlistment).verdict, Verdict::accepted);
+  }
+
+  void request_commit() {
+    coordinator().transactions().commit(
+        {.xid = xid, .preparations = {preparation("a", 0)}},
+        [this](const txn::Response& response) { responses.push_back(response); });
+    node.turn();
+  }
+  txn::Response send_shared_vote() {
+    txn::Vote shared = stateless_vote(xid);
+    shared.enlistment = enlistment_number;
+    return send(shared);
+  }
+
+  static constexpr std::uint64_t enlistment_number = 7;
+  txn::SessionNumber holder;
+  txn::Xid xid;
+};
+
+TEST_F(StatelessSharingTest, HolderPreparesAndAgentCommits) {
+  const txn::SessionNumber agent = open_agent();
+  request_commit();
+  EXPECT_EQ(poll(holder).commands.at(0).action, txn::Action::prepare);
+
+  EXPECT_EQ(send_shared_vote().verdict, Verdict::accepted);
+  node.turn();
+  EXPECT_EQ(responses.at(0).verdict, Verdict::committed);
+  EXPECT_EQ(poll(agent).commands.at(0).action, txn::Action::commit);
+}
+
+TEST_F(StatelessSharingTest, VoteNeedsAnAgent) {
+  request_commit();
+  EXPECT_EQ(send_shared_vote().reason, txn::Reason::resource_unserved);
+  EXPECT_EQ(outcome(xid), Verdict::rolled_back);
+}
+
+TEST_F(StatelessSharingTest, EndOfTheSessionRollsBackWithoutACommand) {
+  open_agent();
+  request_commit();
+  coordinator().sessions().close_session(holder);
+  node.advance(100);
+
+  const txn::Response finished{Verdict::rolled_back, txn::Reason::enlistment_mismatch, 0};
+  EXPECT_EQ(responses.at(0), finished);
+  EXPECT_EQ(send_shared_vote(), finished);
+}
+
+TEST_F(StatelessSharingTest, RollbackDoesNotWaitForAnEndedSession) {
+  roll_back(xid, 5'000);
+  coordinator().sessions().close_session(holder);
+  node.advance(100);
+  EXPECT_EQ(responses.at(0), (txn::Response{Verdict::rolled_back, txn::Reason::requested, 0}));
+}
+
+TEST_F(StatelessSharingTest, HolderGetsALostCommandAgain) {
+  request_commit();
+  ASSERT_EQ(poll(holder).commands.size(), 1U);
+
+  node.advance(coordinator().leader_state()->delivery().options().report_timeout_ms);
+  EXPECT_EQ(poll(holder).commands.at(0).action, txn::Action::prepare);
+}
+
+TEST_F(StatelessSharingTest, CommitIsPendingWhileTheVoteIsOutstanding) {
+  request_commit();
+  node.advance(1'100);
+  EXPECT_EQ(responses.at(0).verdict, Verdict::pending);
+}
+
 class UnservedHistoryTest : public UnservedVoteTest {
  protected:
   explicit UnservedHistoryTest(std::uint32_t cluster_version = 1) : UnservedVoteTest(cluster_version) {}

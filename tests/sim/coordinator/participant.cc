@@ -16,7 +16,10 @@ using Kind = WorkRequest::Kind;
 
 void Participant::on_start() {
   const std::string& resource = database_.resource();
-  if (is_stateless()) return schedule_recovery();
+  if (is_stateless()) {
+    keep_session({});
+    return schedule_recovery();
+  }
   if (is_agent()) {
     keep_agent_session(resource);
     schedule_agent_crash();
@@ -63,13 +66,6 @@ bool Participant::is_expired(const txn::Xid& xid) const {
 }
 
 void Participant::work(const WorkRequest& request, std::function<void(WorkReply)> reply) {
-  // A stateless participant gets no command to prepare, so each call has its own branch.
-  if (is_stateless() && request.kind == Kind::shared) {
-    WorkRequest separate = request;
-    separate.kind = Kind::writes;
-    return work(separate, std::move(reply));
-  }
-
   // A service cannot start work without the leader's time.
   const bool has_time = is_stateless() || leader_clock_ms() != 0;
   if (!has_time || is_expired(request.xid)) {
@@ -84,6 +80,7 @@ void Participant::work(const WorkRequest& request, std::function<void(WorkReply)
   branch_state.waiting.push_back(std::move(reply));
   if (request.kind == Kind::shared) {
     branch_state.enlistment = 1 + random_.below(1'000'000'000);
+    branch_state.session = current_session();
     branch_state.stage = Stage::enlisting;
     return enlist_with_retry(attempt);
   }
@@ -148,7 +145,7 @@ void Participant::enlist_with_retry(Attempt attempt) {
   const txn::Enlistment enlistment{.xid = branch_state->request.xid,
                                    .branch = branch_state->request.branch,
                                    .resource = database_.resource(),
-                                   .session = session() ? session()->session : txn::SessionNumber(),
+                                   .session = is_stateless() ? branch_state->session : current_session(),
                                    .enlistment = branch_state->enlistment};
   enlist(enlistment, [this, attempt](const std::optional<txn::Response>& response) {
     Branch* enlisting = find(attempt);
@@ -223,7 +220,7 @@ void Participant::vote_with_retry(Attempt attempt) {
                        .preparation = {branch_state->request.branch, branch_state->nonce},
                        .resource = database_.resource(),
                        .vote_kind = vote_kind,
-                       .session = session() ? session()->session : txn::SessionNumber(),
+                       .session = is_stateless() ? txn::SessionNumber() : current_session(),
                        .enlistment = branch_state->enlistment,
                        .is_stateless = is_stateless()};
   if (VOW_INJECTED_BUG(rolls_back_on_changed_vote) && branch_state->refusing && branch_state->votes_sent > 1)
@@ -316,7 +313,12 @@ void Participant::drop_stale_branches() {
     const Row* row = database_.find(key);
     const bool working =
         branch_state.stage < Stage::preparing || (branch_state.stage == Stage::preparing && row == nullptr);
-    const bool lost = working && branch_state.epoch != database_.epoch();
+
+    // Only the session of its enlistment gets the commands for a stateless participant's branch.
+    const bool has_lost_session =
+        is_stateless() && branch_state.stage == Stage::enlisted &&
+        (branch_state.session.is_zero() || branch_state.session != current_session());
+    const bool lost = has_lost_session || (working && branch_state.epoch != database_.epoch());
     if (lost && branch_state.stage == Stage::enlisted) world_.record_event(Rare::shared_branch_lost);
     const bool expired = working && is_expired(branch_state.request.xid);
     const bool ended =

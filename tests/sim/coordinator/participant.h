@@ -8,8 +8,9 @@
 //
 // A branch shared by several calls is enlisted while it is active, and prepares on the coordinator's command.
 //
-// Two other roles each do a part of this. A stateless participant has no session, and leaves a branch to others once
-// it has voted. An agent does no work, and only finishes the prepared branches of others.
+// Two other roles each do a part of this. A stateless participant leaves a branch to others once it has voted. Its
+// session serves no resource, and receives only the commands for shared branches. An agent does no work, and only
+// finishes the prepared branches of others.
 #pragma once
 
 #include <functional>
@@ -84,7 +85,8 @@ class Participant final : public Client {
     Stage stage = Stage::working;
     txn::Nonce nonce;
     std::uint64_t enlistment = 0;
-    std::uint64_t epoch = 0;  // database epoch of the connection
+    txn::SessionNumber session;  // in which a shared branch has begun
+    std::uint64_t epoch = 0;     // database epoch of the connection
     std::uint32_t votes_sent = 0;
     bool refusing = false;
     std::optional<services::Command> prepare_command;  // acknowledged when the vote is accepted
@@ -96,6 +98,9 @@ class Participant final : public Client {
   void on_crash() override;
   void on_command(const services::Command& command) override;
 
+  [[nodiscard]] txn::SessionNumber current_session() const {
+    return session() ? session()->session : txn::SessionNumber();
+  }
   [[nodiscard]] bool is_stateless() const { return behavior_.role == Role::stateless; }
   [[nodiscard]] bool is_agent() const { return behavior_.role == Role::agent; }
 

@@ -62,6 +62,8 @@ void Participant::prepare_on_command(const services::Command& command) {
     if (is_active) prepare(attempt);
     return;
   }
+  if (is_stateless()) return report_result(command, false);
+
   const BranchKey* row = database_.find_branch(command.xid, command.key.preparation().branch);
   if (row == nullptr || database_.find(*row)->enlistment == 0) return report_result(command, false, true);
   recover(*row, command);

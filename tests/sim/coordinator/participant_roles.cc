@@ -26,6 +26,10 @@ bool Participant::end_stateless_vote(Attempt attempt, const BranchKey& key, txn:
         world_.record_event(Rare::stateless_vote_accepted);
         repeat_vote_later(key);
       }
+      if (branch_state.prepare_command) {
+        world_.record_event(Rare::stateless_shared_vote_accepted);
+        report_result(*branch_state.prepare_command, true);
+      }
       drop(attempt, true);
       return true;
     case txn::Verdict::committed:

@@ -50,7 +50,7 @@ Server::Server(sql::connect_function connect, options opts)
 
 std::unique_ptr<branch> Server::begin(const begin_request& request) {
   const std::string start = "XA START " + xa_name(request.id);
-  Lease conn = connections_.acquire_for_branch(request.cancellation);
+  Lease conn = connections_.acquire_for_branch(request);
 
   try {
     connections_.first_use(conn, [&](Session& session) {

@@ -148,8 +148,8 @@ error Session::connect_error(const std::string& message) {
   return to_error({.sqlstate = {}, .message = message, .connection_lost = true}, "connecting");
 }
 
-error Session::pool_error(std::size_t in_use, const options& opts) {
-  return failures::pool_exhausted(in_use, opts.pool_timeout.count());
+error Session::pool_error(std::size_t in_use, std::chrono::milliseconds waited) {
+  return failures::pool_exhausted(in_use, waited.count());
 }
 
 }  // namespace vow::mysql

@@ -60,7 +60,7 @@ class Session final : public sql::Session {
   [[nodiscard]] bool was_writable() const { return was_writable_; }
   [[nodiscard]] static bool is_lost(const sql::error_info& cause);
   [[nodiscard]] static error connect_error(const std::string& message);
-  [[nodiscard]] static error pool_error(std::size_t in_use, const options& opts);
+  [[nodiscard]] static error pool_error(std::size_t in_use, std::chrono::milliseconds waited);
 
  private:
   [[nodiscard]] bool has_old_variable_names() const;

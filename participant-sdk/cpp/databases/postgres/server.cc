@@ -78,7 +78,7 @@ void Server::require_prepared_transactions() {
 std::unique_ptr<branch> Server::begin(const begin_request& request) {
   if (request.is_two_phase && request.mode == access_mode::read_write) require_prepared_transactions();
 
-  Lease conn = connections_.acquire_for_branch(request.cancellation);
+  Lease conn = connections_.acquire_for_branch(request);
   begin_transaction(conn, request);
   try {
     return std::make_unique<XaBranch>(*this, request, std::move(conn));

@@ -171,7 +171,9 @@ bool Session::try_rollback() noexcept {
 }
 
 error Session::connect_error(const std::string& message) { return failures::connect_failed(message); }
-error Session::pool_error(std::size_t in_use, const options&) { return failures::pool_exhausted(in_use); }
+error Session::pool_error(std::size_t in_use, std::chrono::milliseconds /*waited*/) {
+  return failures::pool_exhausted(in_use);
+}
 
 bool Session::is_lost(const sql::error_info& cause) {
   return cause.connection_lost || cause.sqlstate.starts_with("08") || cause.sqlstate.starts_with("57P") ||

@@ -50,8 +50,12 @@ void XaBranch::begin_call() { run_savepoint_sql("savepoint vow_call"); }
 
 // The release fails if the application has swallowed an error, or has ended the transaction.
 void XaBranch::end_call(bool keep) {
-  const std::string release = "release savepoint vow_call";
-  run_savepoint_sql(keep ? release : "rollback to savepoint vow_call; " + release);
+  // Report a violated deferred constraint to the call that has caused it. The return to the savepoint keeps the
+  // constraints deferred for the next call.
+  constexpr const char* check =
+      "savepoint vow_check; set constraints all immediate; rollback to savepoint vow_check";
+  constexpr const char* revert = "rollback to savepoint vow_call";
+  run_savepoint_sql(fmt::format("{}; release savepoint vow_call", keep ? check : revert));
 }
 
 void XaBranch::run_savepoint_sql(const std::string& sql) {

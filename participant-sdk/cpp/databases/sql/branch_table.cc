@@ -146,14 +146,18 @@ std::vector<record::store::row_summary> Store::list_finished(const RunFunction& 
   return list_records(run, dialect_, condition, /*finished=*/true, query.limit);
 }
 
-void Store::create_table_id(std::uint64_t id) {
-  if (table_id() > 0) return;
-  with_table("storing the ID of vow_branch", [&](const RunFunction& run) {
+void Store::add_permanent_row(std::string_view name, std::uint64_t nonce, std::string_view action) {
+  with_table(fmt::format("storing the row '{}' of vow_branch", name), [&](const RunFunction& run) {
     run(
         fmt::format("insert into vow_branch (xid, branch, nonce, kind, action, state, created_at, deadline) "
-                    "values ('{}', 'id', {}, 'id', '', 'permanent', 0, 0) {}",
-                    txn::to_string(txn::Xid()), id, substitute(dialect_.on_conflict_ignore, "vow_branch")));
+                    "values ('{}', '{}', {}, 'id', '{}', 'permanent', 0, 0) {}",
+                    txn::to_string(txn::Xid()), name, nonce, action,
+                    substitute(dialect_.on_conflict_ignore, "vow_branch")));
   });
+}
+
+void Store::create_table_id(std::uint64_t id) {
+  if (table_id() <= 0) add_permanent_row("id", id, /*action=*/"");
 }
 
 std::int64_t Store::table_id() {
@@ -164,6 +168,27 @@ std::int64_t Store::table_id() {
     if (!found.rows.empty()) id = number(found.rows[0].at(0));
   });
   return id;
+}
+
+std::string Store::holder_key(const std::string& candidate) {
+  std::string key;
+  const auto read_key = [&] {
+    with_table("reading the row 'key' of vow_branch", [&](const RunFunction& run) {
+      const query_result found =
+          run(fmt::format("select action from vow_branch where xid = '{}' and branch = 'key' limit 1",
+                          txn::to_string(txn::Xid())));
+      if (!found.rows.empty()) key = text(found.rows[0].at(0));
+    });
+  };
+
+  read_key();
+  if (!key.empty()) return key;
+
+  // Read the row again, because another instance may insert its own candidate first.
+  create_table();
+  add_permanent_row("key", /*nonce=*/1, candidate);
+  read_key();
+  return key;
 }
 
 bool Store::has_committed_branch(const std::string& xid) {

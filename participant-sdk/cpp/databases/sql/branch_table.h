@@ -74,6 +74,7 @@ class Store : public record::store {
                                                        const finished_query& query) const;
   void create_table_id(std::uint64_t id) final;
   [[nodiscard]] std::int64_t table_id() final;
+  [[nodiscard]] std::string holder_key(const std::string& candidate) override;
   [[nodiscard]] bool has_committed_branch(const std::string& xid) final;
   // Examines up to 10,000 rows in the order of the primary key, in which the rows of a cluster are adjacent.
   // The rows of other clusters, which may never expire, therefore cost nothing.
@@ -125,6 +126,8 @@ class Store : public record::store {
   };
   // Only the databases that can fail over have markers.
   [[nodiscard]] bool has_standbys() const { return !dialect_.probe.empty(); }
+  // Inserts a row that belongs to no transaction and never expires, unless it exists. The arguments need no quoting.
+  void add_permanent_row(std::string_view name, std::uint64_t nonce, std::string_view action);
   // Examines the cluster's rows after the xid `after`, or else its first rows, without locking them.
   [[nodiscard]] ExpiryBatch find_expired(const RunFunction& run, const expiry_scope& scope,
                                          const std::string& after) const;

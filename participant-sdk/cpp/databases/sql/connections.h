@@ -19,6 +19,8 @@
 #include "participant-sdk/cpp/databases/sql/values.h"
 #include "participant-sdk/cpp/support/errors.h"
 
+#include "vow/database.h"
+
 namespace vow::sql {
 
 // Thread-safe. `Session` derives from sql::Session, and supplies the database's options, queries and errors.
@@ -41,9 +43,14 @@ class Connections {
   }
 
   // Branches leave spare connections for the action callbacks that they may wait for.
-  [[nodiscard]] Lease acquire_for_branch(const std::stop_token& stop = {}) {
-    watchdog_.writes().note_work(std::chrono::steady_clock::now());
-    return work_.acquire(pool_deadline(), work_.reserve(), stop);
+  [[nodiscard]] Lease acquire_for_branch(const begin_request& request) {
+    constexpr std::chrono::seconds max_shared_wait{2};
+    const Instant now = std::chrono::steady_clock::now();
+    const Instant until =
+        request.is_shared ? std::min<Instant>(pool_deadline(), now + max_shared_wait) : pool_deadline();
+
+    watchdog_.writes().note_work(now);
+    return work_.acquire(until, work_.reserve(), request.cancellation);
   }
   [[nodiscard]] Lease acquire_for_action() {
     watchdog_.writes().note_work(std::chrono::steady_clock::now());
@@ -169,7 +176,7 @@ class Connections {
 
   [[nodiscard]] Pool<Session> make_pool(Role role, std::size_t size) {
     return {size, !is_borrowed(role), [this, role] { return open(role, is_following_); },
-            [this](std::size_t in_use) { return Session::pool_error(in_use, options_); }};
+            &Session::pool_error};
   }
   [[nodiscard]] bool is_borrowed(Role role) const { return role == Role::work && !options_.keep_connections; }
   [[nodiscard]] Instant pool_deadline() const {

@@ -8,7 +8,8 @@
 // Every branch therefore inserts a marker row before it is prepared, which commits if and only if the work
 // does. The commit of a missing branch is confirmed only with its marker, and the rollback only without it.
 // Markers are deleted eventually, so vow_expiry first records the bound below which a missing marker proves
-// nothing. docs/internals/participant-sql.md specifies the statements.
+// nothing, and a missing branch is confirmed unchecked.
+// docs/internals/participant-sql.md specifies the statements.
 #include <algorithm>
 #include <stdexcept>
 

@@ -31,10 +31,11 @@ template <class Session>
 class Pool {
  public:
   using TimePoint = std::chrono::steady_clock::time_point;
+  // Creates the error that acquire() throws on timeout.
+  using ExhaustedError = std::function<error(std::size_t in_use, std::chrono::milliseconds waited)>;
 
-  // `exhausted_error` creates the error that acquire() throws on timeout, from the number of sessions in use.
   Pool(std::size_t max_sessions, bool keeps_idle, std::function<std::unique_ptr<Session>()> open,
-       std::function<error(std::size_t)> exhausted_error)
+       ExhaustedError exhausted_error)
       : max_sessions_(max_sessions),
         keeps_idle_(keeps_idle),
         open_(std::move(open)),
@@ -95,8 +96,10 @@ class Pool {
     {
       std::unique_lock lock(mutex_);
       const auto has_slot = [&] { return leased_ + headroom < max_sessions_; };
+      const auto max_wait =
+          std::chrono::ceil<std::chrono::milliseconds>(until - std::chrono::steady_clock::now());
       if (!has_slot() && !slot_freed_.wait_until(lock, stop, until, has_slot))
-        throw exhausted_error_(leased_);
+        throw exhausted_error_(leased_, max_wait);
       ++leased_;
     }
 
@@ -162,7 +165,7 @@ class Pool {
   const std::size_t max_sessions_;
   const bool keeps_idle_;
   const std::function<std::unique_ptr<Session>()> open_;
-  const std::function<error(std::size_t)> exhausted_error_;
+  const ExhaustedError exhausted_error_;
   const sdk::OwnerProcess owner_;
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable_any slot_freed_;

@@ -68,8 +68,8 @@ class VOW_EXPORT already_prepared : public error {
 /// Declares whether a branch may write or lock rows.
 enum class access_mode : std::uint8_t {
   read_write,
-  /// The branch is not prepared, and takes no part in the decision. The server rejects its writes. SQLite
-  /// ignores the declaration, and detects read-only branches itself.
+  /// The branch is not prepared, takes no part in the decision, and lets later calls use the database. The
+  /// server rejects its writes. SQLite ignores the declaration, and detects read-only branches itself.
   read_only,
 };
 

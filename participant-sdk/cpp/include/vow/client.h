@@ -127,7 +127,11 @@ struct VOW_EXPORT client_options {
 struct run_options {
   /// The time limit for each attempt, from begin to commit.
   std::chrono::milliseconds timeout{60'000};
-  vow::retry retry{};
+  /// Lets run() execute the body again after a transient failure, as in `{.retry = {.max_attempts = 5}}`. The body must
+  /// then carry nothing from one attempt to the next. No attempt begins later than `timeout` after the first.
+  vow::retry retry = vow::retry::never();
+  /// The mode of the transaction's calls. Called services pass it on to their own calls, so serve() ignores this option.
+  call_mode calls = call_mode::single;
   /// How long after `timeout` the client keeps querying the outcome if the commit response is lost. It then
   /// throws outcome_unknown.
   std::chrono::milliseconds outcome_timeout{30'000};
@@ -136,11 +140,9 @@ struct run_options {
   std::chrono::milliseconds completion_timeout{5'000};
   /// Cancels waits and retries. A body that returns still commits, so one that stops early must throw.
   std::stop_token stop{};
-  /// Applies to serve() only. If true, all calls of a transaction that this process serves use the same
-  /// branches and see each other's changes. The branches are prepared at commit time, which costs an extra
-  /// round trip, and all those calls must be routed to this process. If false, two calls that modify the same
-  /// rows deadlock (VOW-5060).
-  bool share = false;
+  /// Applies to serve() only, which needs no option to share branches with a caller in call_mode::shared. False declines
+  /// that, for a process that is frozen between requests. True also shares with callers of release 0.2.0, which send no mode.
+  std::optional<bool> share{};
   /// Up to 15 labels such as `{{"order", "4711"}}`, by which operators find the transaction. They are sent
   /// with its commit or rollback request, so a transaction that commits on a single database without the
   /// coordinator has none.
@@ -159,8 +161,10 @@ struct run_options {
   bool allow_unused = false;
   /// Begins a registered transaction, which services with a Seata client can join (docs/develop/seata-services.md). Its begin
   /// and each of its votes cost a replicated record. It runs on the home cluster, has no labels, and supports
-  /// neither tx::start_saga(), tx::lock() nor `share`.
+  /// neither tx::start_saga(), tx::lock() nor call_mode::shared.
   bool registered = false;
+  /// Applies to serve() only. An HTTP integration sets this if it forwards requests; see service::find_holder().
+  std::optional<vow::arrival> arrival{};
 };
 
 /// The result of try_run(): a value or an error.
@@ -204,9 +208,8 @@ class VOW_EXPORT client {
   client& operator=(const client&) = delete;
 
   /// Runs `body(tx&)` in a transaction, commits it, and returns the result of `body`. If `body` throws, rolls
-  /// back and rethrows. After a definite rollback with a transient cause, runs `body` again in a new
-  /// transaction (see retry). If the last attempt fails in that way, throws a retryable vow::rolled_back
-  /// instead of the driver's exception.
+  /// back and rethrows. After a rollback with a transient cause, such as a deadlock, throws a retryable
+  /// vow::rolled_back instead of the driver's exception. `body` runs once, unless run_options::retry allows more attempts.
   ///
   /// The result of `body` can request a rollback too (see tx/decision.h). `body` must not move from the variables
   /// that it captures, because a retry would find them empty. It cannot be `mutable` or a coroutine, or return a
@@ -411,10 +414,10 @@ class VOW_EXPORT client {
   /// deadlock, is thrown as a retryable rolled_back. After a service::http_error with a 4xx status, the caller
   /// may continue its transaction; send the exception's headers with the response.
   ///
-  /// In a registered transaction (see run_options::registered), `share` is rejected, and so is a duplicate
-  /// request. A request with only Seata's header `TX_XID` joins too, but its duplicates cannot be detected.
+  /// In a registered transaction (see run_options::registered), a duplicate request is rejected.
+  /// A request with only Seata's header `TX_XID` joins too, but its duplicates cannot be detected.
   ///
-  /// Only `stop`, `share`, `allow_unused` and `timeout` of `options` apply. `timeout` can shorten the wait for a
+  /// Only `stop`, `share`, `allow_unused`, `arrival` and `timeout` of `options` apply. `timeout` can shorten the wait for a
   /// coordinator; the work itself is bound by the transaction's deadline.
   ///
   /// @code

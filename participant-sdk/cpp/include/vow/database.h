@@ -29,6 +29,9 @@ struct begin_request {
   /// True if the transaction can no longer commit in one phase. A database that cannot prepare the branch should
   /// then throw, before the application does its work.
   bool is_two_phase = false;
+  /// True if the branch stays open between calls. Two transactions can then wait for each other's connections, so begin()
+  /// should wait only briefly for one.
+  bool is_shared = false;
 };
 
 /// A database as used by this process. Thread-safe. Outlives its branches.

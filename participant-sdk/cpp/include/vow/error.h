@@ -73,8 +73,8 @@ class VOW_EXPORT rolled_back : public error {
   using error::error;
 };
 
-/// Another transaction changed a row that this one depends on (see resource.h). client::run() retries with
-/// the current data.
+/// Another transaction changed a row that this one depends on (see resource.h). With retries, client::run()
+/// locks the row and runs the body again.
 class VOW_EXPORT conflict : public rolled_back {
   using rolled_back::rolled_back;
 };

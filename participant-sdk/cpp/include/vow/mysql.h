@@ -12,7 +12,7 @@
 /// @endcode
 ///
 /// A lock timeout or a deadlock in execute() or run() prevents the commit even if the application catches it, and the transaction
-/// is retried. The C API works on the connection too, but then check every result: the server rolls back only the
+/// fails with a retryable error. The C API works on the connection too, but then check every result: the server rolls back only the
 /// failed statement. See throw_error() for prepared statements.
 ///
 /// The server rejects DDL, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and similar statements in a branch. Only

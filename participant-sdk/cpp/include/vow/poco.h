@@ -21,5 +21,6 @@
 /// whole transaction is rolled back, unless the caller expects that status (see send_options).
 #pragma once
 
+#include "vow/poco/forward.h"
 #include "vow/poco/send.h"
 #include "vow/poco/serve.h"

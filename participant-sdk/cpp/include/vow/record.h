@@ -113,6 +113,9 @@ class VOW_EXPORT store {
   virtual void create_table_id(std::uint64_t /*id*/) {}
   /// Returns that ID, -1 if its row is missing, or 0 if the store does not support it.
   [[nodiscard]] virtual std::int64_t table_id() { return 0; }
+  /// Returns the secret with which the instances of a service sign their addresses, or an empty string if the store does
+  /// not support it. If there is none yet, stores `candidate`, which has 64 hexadecimal digits, in a permanent row.
+  [[nodiscard]] virtual std::string holder_key(const std::string& /*candidate*/) { return {}; }
   /// Checks whether the table exists, and caches the result for table_exists(). One-phase commit needs it.
   virtual void detect_table() {}
   /// Returns whether the table is known to exist, or is created on demand. If so, recovery removes expired

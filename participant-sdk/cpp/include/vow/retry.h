@@ -1,5 +1,5 @@
 /// @file
-/// The policy by which client::run() retries after a definite rollback.
+/// The policy by which a transaction, a request or a saga step is retried.
 #pragma once
 
 #include <chrono>
@@ -7,7 +7,11 @@
 
 namespace vow {
 
-/// A retry policy with exponential backoff.
+/// A retry policy with exponential backoff. A transaction has none unless it sets run_options::retry.
+///
+/// @code
+/// client.run("place-order", {.retry = {.max_attempts = 5}}, work);
+/// @endcode
 struct retry {
   /// The total number of attempts. The default spans several seconds, enough for a database restart.
   std::uint32_t max_attempts = 12;

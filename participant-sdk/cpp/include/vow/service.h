@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cstdint>
 #include <exception>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -20,6 +21,10 @@
 #include "vow/export.h"
 #include "vow/retry.h"
 #include "vow/tx.h"
+
+namespace vow {
+class client;
+}
 
 namespace vow::service {
 
@@ -55,7 +60,7 @@ class VOW_EXPORT request_retrier {
 /// map their errors to these statuses.
 ///
 /// If it is thrown while another exception is being handled, and that one is a deadlock or another transient
-/// failure, the caller receives that failure instead, and retries.
+/// failure, the caller receives that failure instead, and may retry.
 ///
 /// @code
 /// if (!reserve(tx)) throw vow::service::http_error(422, "sold out");
@@ -67,7 +72,7 @@ class VOW_EXPORT http_error : public std::runtime_error, public std::nested_exce
 
   /// Returns the HTTP status of the response.
   [[nodiscard]] int status() const { return status_; }
-  /// Returns the headers that the response must have. client::serve() adds `vow-branches` if the request had no
+  /// Returns the headers that the response must have. client::serve() adds them if the request had no
   /// effect, which lets a caller that expects the status continue.
   [[nodiscard]] const vow::headers& headers() const { return headers_; }
   /// @private
@@ -101,5 +106,21 @@ struct error_response {
 /// Converts a service's error response to the details of the exception that the caller throws.
 [[nodiscard]] VOW_EXPORT error::details call_failure(const tx& txn, const std::string& target,
                                                      const error_response& response);
+
+/// Another instance of this service, which has the shared branch that a request must continue.
+struct holder {
+  std::string url;       ///< `http://HOST:PORT` or `https://HOST:PORT`
+  std::string resource;  ///< of the branch
+  std::string xid;
+  std::chrono::steady_clock::time_point deadline;  ///< of the transaction
+};
+/// Returns the instance to which an HTTP request must be forwarded, or nullopt if this process must serve it. Call it
+/// only for an authenticated caller, and before the handler. It may query the database.
+///
+/// Send the request there once, unchanged except for the added header `vow-forwarded: 1`, and pass on the response.
+[[nodiscard]] VOW_EXPORT std::optional<holder> find_holder(client& owner, const headers& request,
+                                                           const arrival& here);
+/// Returns the error with which to respond if a request could not be forwarded because of `cause`.
+[[nodiscard]] VOW_EXPORT rolled_back forwarding_failure(const holder& target, const std::string& cause);
 
 }  // namespace vow::service

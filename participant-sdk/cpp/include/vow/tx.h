@@ -99,8 +99,8 @@ class VOW_EXPORT tx {
   /// commits only if it never lost it, and releases it after all branches have finished. Returns immediately
   /// if the transaction already holds the lock. Only the initiator of a native transaction may call this.
   ///
-  /// With several clusters, the transaction must run on the home. Elsewhere, client::run() rolls it back and
-  /// runs it again there, and a transaction from client::begin() or of a saga step throws misuse.
+  /// With several clusters, the transaction must run on the home. Set run_options::home; elsewhere it fails
+  /// with misuse, unless it allows retries, with which client::run() runs it again on the home.
   ///
   /// @code
   /// client.run("close-account", [&](vow::tx& tx) {
@@ -112,14 +112,16 @@ class VOW_EXPORT tx {
 
   /// Creates a call to another service. Use the same call for all retries of the request.
   ///
-  /// If `host` names the service, the client logs a warning when the call cannot see the writes of an earlier
-  /// one. `mode` says whether this request may write.
+  /// `target` names the service in messages. `mode` replaces run_options::calls for this call and its nested calls.
+  /// A shared call first waits for the shared calls that other threads have in flight. Complete it before this thread
+  /// creates the next one, whose headers depend on its response. If the transaction can no longer commit, a shared call
+  /// throws the cause.
   ///
   /// @code
   /// vow::call pay = tx.call("payments");
   /// pay.complete(post("http://payments/pay", pay.headers()));  // post() returns the response's headers
   /// @endcode
-  [[nodiscard]] vow::call call(std::string_view host = {}, access_mode mode = access_mode::read_write);
+  [[nodiscard]] vow::call call(std::string_view target = "a service", std::optional<call_mode> mode = {});
   /// Creates a call to a service that takes part through a Seata client, and therefore responds without
   /// `vow-branches`. Any successful response completes it. Unless the transaction is registered (see
   /// run_options::registered), throws misuse and prevents the commit. `target` names the service in that error.

@@ -25,9 +25,9 @@ branch& Branches::add(Enlisted enlisted) {
   return *all_.back().active_branch();
 }
 
-branch* Branches::find(const std::string& resource, const std::string& name) const {
-  const auto lock = gate_.lock_open(resource);
-  const auto found = std::ranges::find_if(all_, [&](const Enlisted& b) { return b.id.branch == name; });
+branch* Branches::find(const Gate::Lock&, const std::string& resource) const {
+  const auto found = std::ranges::find_if(
+      all_, [&](const Enlisted& b) { return b.resource == resource && !b.id.is_barrier(); });
   return found == all_.end() ? nullptr : found->active_branch();
 }
 
@@ -99,6 +99,7 @@ void Branches::finish(bool committed) {
                         fmt::format("cannot finish branch {} of {}, will retry: {}", enlisted.resource,
                                     context_.xid, without_retry_advice(failure)));
       context_.core.phase_two().release(*enlisted.held);
+      if (enlisted.id.is_barrier()) has_unfinished_action_ = true;
     }
     enlisted.held.reset();
   });
@@ -143,6 +144,7 @@ void Branches::roll_back_branch(Enlisted& enlisted) {
                       fmt::format("cannot roll back branch {} of {} yet: {}", enlisted.resource, context_.xid,
                                   without_retry_advice(failure)));
     if (enlisted.held) context_.core.phase_two().release(*enlisted.held);
+    if (enlisted.id.is_barrier()) has_unfinished_action_ = true;
   }
 
   // PhaseTwo notifies a prepared branch when that branch is finished.

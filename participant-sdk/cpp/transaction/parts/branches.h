@@ -39,8 +39,8 @@ class Branches {
   // Creates a branch with a new nonce, and adds it.
   branch& begin(const std::string& resource, std::string name, access_mode mode, const Make& make);
   branch& add(Enlisted enlisted);
-  // Returns the branch with this name, or null. Throws if the gate is closed.
-  [[nodiscard]] branch* find(const std::string& resource, const std::string& name) const;
+  // Returns the resource's XA branch, or null.
+  [[nodiscard]] branch* find(const Gate::Lock&, const std::string& resource) const;
   [[nodiscard]] bool is_read_only(const std::string& resource) const;
   [[nodiscard]] std::string next_barrier_name(const Gate::Lock&, const std::string& resource);
   [[nodiscard]] bool is_empty(const Gate::Lock&) const { return all_.empty(); }
@@ -63,6 +63,8 @@ class Branches {
   void roll_back();
   // Returns the misuse that roll_back() has found if the application committed a part of a branch itself, or null.
   [[nodiscard]] std::exception_ptr escaped_work() const { return escaped_work_; }
+  // Returns whether an action has failed to finish here, and was left to the coordinator.
+  [[nodiscard]] bool has_unfinished_action() const { return has_unfinished_action_; }
 
  private:
   void for_each(const std::function<void(Enlisted&)>& task);
@@ -74,6 +76,7 @@ class Branches {
   Gate& gate_;
   std::vector<Enlisted> all_;
   std::uint32_t barrier_branches_ = 0;  // including those that failed to begin
+  bool has_unfinished_action_ = false;  // needs no guard, because barrier branches finish sequentially
   std::exception_ptr
       escaped_work_;  // guarded by the gate's mutex during roll_back(), whose branches run in parallel
 };

@@ -34,8 +34,7 @@ struct RetryState {
   std::set<std::tuple<std::string, std::string, row_key>> action_rows;
   // The winner of the deadlock that aborted the last attempt, or empty.
   std::string deadlock_winner;
-  bool is_last_attempt = false;
-  bool needs_home = false;                      // an attempt on another cluster needed the home
+  std::string home_feature;  // for which an attempt on another cluster needed the home, or empty
   std::optional<std::uint32_t> saga_cluster{};  // set for a saga step, which commits with its saga's record
   std::optional<wire::SagaStepResult> saga_step{};  // set by each attempt of a saga step before it commits
   TraceSpan span{};                                 // covers all attempts

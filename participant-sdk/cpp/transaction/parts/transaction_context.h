@@ -21,6 +21,7 @@ struct TransactionContext {
   std::string xid{};
   Path path = root_path;  // of the served request
   bool is_registered = false;
+  call_mode calls = call_mode::single;  // of the transaction, or of the served request
   Instant deadline{};
   std::uint64_t start_time_ms = 0;         // of the first attempt, by the coordinator's clock
   CoordinatorSession* session = nullptr;   // null without a coordinator

@@ -15,7 +15,7 @@ var (
 	trusted         func(*http.Request) bool
 	address, secret string
 	credentials     grpc.DialOption
-	send            func(context.Context, map[string]string) (string, error)
+	send            func(context.Context, map[string]string) (map[string]string, error)
 	requestHeader   func(string) string
 	isTrusted       func() bool
 	reserve         func(context.Context) error

@@ -2,6 +2,7 @@ import static org.junit.jupiter.api.Assertions.*;
 
 import java.io.IOException;
 import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.*;
 import javax.sql.DataSource;
@@ -27,7 +28,17 @@ import vow.spring.web.TrustedCallers;
 class Common {
   record Cart() {}
 
-  record Order(Cart cart) {}
+  record Order(Cart cart) {
+    long id() {
+      return 0;
+    }
+  }
+
+  interface Orders extends CrudRepository<Order, Long> {
+    Order create(String item);
+
+    void markPaid(long id);
+  }
 
   record Subscription() {}
 
@@ -40,7 +51,7 @@ class Common {
   Vow vow;
   JdbcTemplate jdbc;
   RestClient restClient;
-  CrudRepository<Order, Long> orders;
+  Orders orders;
   DataSource ordersPool;
   Exchange exchange;
 

@@ -48,6 +48,7 @@ declare global {
   function charge(subscription: object): Promise<number>;
   function createOrder(): Promise<object>;
   function handleAndBuffer(): Promise<vow.HandlerResult>;
+  function markPaid(order: object): Promise<void>;
   function reserve(item: string): Promise<void>;
   function send(headers: Record<string, string>): Promise<{ status: number; headers: Record<string, string> }>;
   function sendReceipt(subject: object): Promise<void>;

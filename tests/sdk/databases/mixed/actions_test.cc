@@ -12,6 +12,7 @@
 #include "tests/sdk/databases/mixed/buyer_process.h"
 #include "tests/sdk/databases/mixed/fixture.h"
 #include "tests/sdk/databases/mixed/stores.h"
+#include "tests/support/retrying.h"
 
 #include "vow/service.h"
 
@@ -159,7 +160,7 @@ TEST_F(ActionsInAllDatabases, ConfirmTriesAndXaBranchesOfParallelThreads) {
     stores::run_sqlite(stores.stock().enlist(txn), "insert into note values (1)");
   };
 
-  for (int i = 0; i < 20; ++i) stores.client().run("buy", buy);
+  for (int i = 0; i < 20; ++i) stores.client().run("buy", retrying, buy);
   EXPECT_EQ(goods(), "free 40, reserved 0, notes 20");
 }
 

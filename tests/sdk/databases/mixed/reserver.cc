@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "tests/sdk/databases/mixed/stores.h"
+#include "tests/support/retrying.h"
 
 int main(int argc, char** argv) {
   if (argc != 8) return 2;
@@ -15,7 +16,7 @@ int main(int argc, char** argv) {
   const vow::sdk::ShopAddresses places{argv[3], argv[4], argv[5], argv[6], argv[7]};
   const auto die = [] { ::kill(::getpid(), SIGKILL); };
   vow::sdk::Stores stores(places, vow::sdk::client_options_for(places), die);
-  vow::run_options options;
+  vow::run_options options = vow::retrying;
   options.timeout = std::chrono::milliseconds(std::atoi(argv[2]));
   stores.client().run("reserve", options, [&](vow::tx& txn) {
     stores.reserve(txn);

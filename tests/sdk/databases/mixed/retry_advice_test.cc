@@ -8,6 +8,7 @@
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
 #include "tests/support/mysql_server.h"
+#include "tests/support/retrying.h"
 
 #include "vow/mysql.h"
 #include "vow/sqlite.h"
@@ -88,7 +89,7 @@ TEST_F(RetryAdvice, IsGivenOnlyToTheInitiator) {
 
 TEST_F(RetryAdvice, IsAbsentFromTheLogOfAutomaticRetries) {
   int attempts = 0;
-  client_.run("order", [&](tx& txn) {
+  client_.run("order", retrying, [&](tx& txn) {
     if (++attempts == 1) throw retryable_error(txn.xid());
   });
   EXPECT_THAT(log(), AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice))));
@@ -112,7 +113,7 @@ TEST_F(RetryAdvice, IsAbsentWhenMariaDbIsDownInPhaseTwo) {
   const action kill =
       records.hooks("kill", [&](const branch_info&, std::string&) { server.kill(); }, nothing, nothing);
 
-  const std::string xid = client_.run("charge", [&](tx& txn) {
+  const std::string xid = client_.run("charge", retrying, [&](tx& txn) {
     mysql::run(payments.enlist(txn), "INSERT INTO charge VALUES (1)");
     kill(txn);
     return txn.xid();
@@ -129,7 +130,7 @@ TEST_F(RetryAdvice, IsAbsentFromPhaseTwoAndRecoveryOfAnyAdapter) {
   shelf_.set_fault_hook([](FakeStore::Step step, const std::string& name) {
     if (step == FakeStore::Step::commit) throw retryable_error(name);
   });
-  const std::string xid = client_.run("order", [&](tx& txn) {
+  const std::string xid = client_.run("order", retrying, [&](tx& txn) {
     stock.enlist(txn).add("tea", 1);
     spares.enlist(txn).add("cups", 1);
     return txn.xid();
@@ -144,7 +145,7 @@ TEST_F(RetryAdvice, IsAbsentFromTheCommitOfAnAction) {
   const hook nothing = [](const branch_info&, std::string&) {};
   const hook fail = [](const branch_info& branch, std::string&) { throw retryable_error(branch.xid); };
   const action send = records.hooks("send", nothing, fail, nothing);
-  const std::string xid = client_.run("notify", [&](tx& txn) {
+  const std::string xid = client_.run("notify", retrying, [&](tx& txn) {
     send(txn);
     return txn.xid();
   });
@@ -155,7 +156,7 @@ TEST_F(RetryAdvice, IsAbsentFromTheCommitOfAnAction) {
 TEST_F(RetryAdvice, IsAbsentFromSagaSteps) {
   resource mails(client_, "mails");
   mails.saga_step("send", [](const branch_info& step, std::string&) { throw retryable_error(step.xid); });
-  const std::string xid = client_.run("notify", [](tx& txn) {
+  const std::string xid = client_.run("notify", retrying, [](tx& txn) {
     txn.start_saga(R"({"name": "news", "steps": [{"name": "send", "call": "mails/send", "pivot": true}]})");
     return txn.xid();
   });

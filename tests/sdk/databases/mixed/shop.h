@@ -5,6 +5,7 @@
 #include <stdexcept>
 #include <string>
 
+#include "tests/support/retrying.h"
 #include "tests/support/service_user.h"
 
 #include "vow/client.h"
@@ -55,7 +56,7 @@ class Shop {
 
   // Buys one item for 10 cents. `index` rotates the order in which the databases are used.
   void buy(int index) {
-    client_.run("buy", [&](tx& txn) { buy(txn, index); });
+    client_.run("buy", retrying, [&](tx& txn) { buy(txn, index); });
   }
   void buy(tx& txn, int index) {
     for (int step = 0; step < 3; ++step) {

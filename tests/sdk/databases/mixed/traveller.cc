@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "tests/sdk/databases/mixed/stores.h"
+#include "tests/support/retrying.h"
 
 namespace {
 
@@ -117,7 +118,7 @@ int main(int argc, char** argv) {
     });
   for (;;) {
     try {
-      client.run("go", [](vow::tx& txn) { txn.start_saga(random_definition()); });
+      client.run("go", vow::retrying, [](vow::tx& txn) { txn.start_saga(random_definition()); });
       if (::write(1, "\n", 1) != 1) return 0;
     } catch (const vow::error&) {
       continue;

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sdk/databases/mysql/fixture.h"
+#include "tests/support/retrying.h"
 
 #include "vow/testing.h"
 
@@ -27,7 +28,7 @@ TEST_F(CutOffProcess, DisconnectsAfterSessionExpires) {
       xid = txn.xid();
       run(payments.enlist(txn), "UPDATE accounts SET cents = 42 WHERE id = 1");
     };
-    EXPECT_THROW(shop.run("pay", work), outcome_unknown);
+    EXPECT_THROW(shop.run("pay", retrying, work), outcome_unknown);
   });
   EXPECT_TRUE(eventually([&] { return cluster.pending_faults() == 0; }));
   cluster.stop();

@@ -2,6 +2,7 @@
 #include "tests/sdk/databases/mysql/cutting_proxy.h"
 #include "tests/sdk/databases/postgres/fixture.h"
 #include "tests/support/in_process_cluster.h"
+#include "tests/support/retrying.h"
 
 #include "vow/client.h"
 
@@ -31,7 +32,7 @@ TEST_F(MarkerOnPostgres, TwoBranchesTakeEightRoundTrips) {
   int fewest = 1'000;
   for (int i = 0; i < 50; ++i) {
     const int before = proxy.requests();
-    bank.run("transfer", [&](tx& txn) {
+    bank.run("transfer", retrying, [&](tx& txn) {
       east.enlist(txn).exec("update account set balance = balance - 1 where id = 1");
       west.enlist(txn).exec("update account set balance = balance + 1 where id = 2");
     });

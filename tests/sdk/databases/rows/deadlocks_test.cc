@@ -13,6 +13,7 @@
 
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/rows/databases.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -36,7 +37,7 @@ class AcrossDatabasesTest : public ClusterFixture {
     std::atomic<int> runs_of_younger{0};
     std::atomic<bool> one_has_both{false};
     const auto work = [&](std::atomic<int>& runs, bool begins_with_one) {
-      client_.run("cross", [&](tx& txn) {
+      client_.run("cross", retrying, [&](tx& txn) {
         // PostgreSQL can grant a released row to a newcomer before the waiter wakes, causing a second
         // deadlock.
         EXPECT_TRUE(eventually([&] { return runs == 0 || one_has_both; }));
@@ -115,7 +116,7 @@ TEST_F(AcrossServicesTest, ResolvesDeadlockBetweenCallers) {
   const auto work = [&](Service& first, Service& second) {
     client caller(options("caller"));
     int runs = 0;
-    caller.run("raise", [&](tx& txn) {
+    caller.run("raise", retrying, [&](tx& txn) {
       first.raise(txn);
       if (runs++ == 0) both.arrive_and_wait();
       second.raise(txn);

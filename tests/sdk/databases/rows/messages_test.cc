@@ -36,6 +36,7 @@ TYPED_TEST_SUITE(MessagesTest, Databases, NameOfDatabase);
 TYPED_TEST(MessagesTest, CommitInOnePhaseAndNameNoXidWithoutCoordinator) {
   client_options nowhere = this->options();
   nowhere.endpoints = {"127.0.0.1:1"};
+  nowhere.coordinator_timeout = std::chrono::milliseconds(100);
   client alone(nowhere);
   this->prices_.reset();
   const auto db = this->in_.serve(alone);

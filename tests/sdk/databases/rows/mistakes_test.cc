@@ -7,6 +7,7 @@
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/rows/databases.h"
 #include "tests/sdk/support/error_text.h"
+#include "tests/support/retrying.h"
 
 #include "vow/service.h"
 
@@ -78,8 +79,9 @@ TEST_F(MistakesInPostgres, NestedTransactionFailsInHandlersAndCallbacks) {
   EXPECT_EQ(code_of([&] { reserve(caller); }), "VOW-5004");
   client_.rollback(caller);
 
-  EXPECT_EQ(code_of([&] { client_.run("outer", [&](tx& txn) { txn.before_prepare(swallow_nested); }); }),
-            "VOW-5004");
+  EXPECT_EQ(
+      code_of([&] { client_.run("outer", retrying, [&](tx& txn) { txn.before_prepare(swallow_nested); }); }),
+      "VOW-5004");
   EXPECT_EQ(database_.outside(total), "0");
 }
 
@@ -131,7 +133,7 @@ TEST_F(MistakesInPostgres, AbortIsReportedWithoutARetry) {
       prices_->enlist(txn).abort();
     };
 
-    EXPECT_THAT(thrown_text([&] { client_.run("outer", body); }),
+    EXPECT_THAT(thrown_text([&] { client_.run("outer", retrying, body); }),
                 error_with("VOW-5217", "do not call abort()"));
     EXPECT_EQ(attempts, 1);
   }
@@ -273,7 +275,7 @@ TEST_F(MistakesInMariadb, SwallowedLockTimeoutIsRetried) {
   int expected_total = 0;
   for (const Raise raise_both : {with_execute, with_run, with_c_api}) {
     lock_milk();
-    client_.run("raise", [&](tx& txn) {
+    client_.run("raise", retrying, [&](tx& txn) {
       if (raise_both == with_run) (void)txn.xid();  // rules out a one-phase commit
       raise_both(prices_.enlist(txn));
       holder_.reset();

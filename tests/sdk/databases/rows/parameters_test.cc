@@ -9,6 +9,7 @@
 
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/rows/all_databases.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -107,7 +108,7 @@ TEST_F(ParametersOnMariadb, LockTimeoutIsRetried) {
   ASSERT_TRUE(prices_->lock(holder, "price", tea));
 
   int attempts = 0;
-  client_.run("raise", [&](tx& txn) {
+  client_.run("raise", retrying, [&](tx& txn) {
     MYSQL* const db = prices_->enlist(txn);
     mysql::run(db, "set innodb_lock_wait_timeout = 0");
     ++attempts;

@@ -12,6 +12,7 @@
 #include "tests/sdk/databases/rows/all_databases.h"
 #include "tests/sdk/support/error_text.h"
 #include "tests/support/new_xid.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -58,7 +59,7 @@ TYPED_TEST_SUITE(RowsTest, Databases, NameOfDatabase);
 TYPED_TEST(RowsTest, LockBeforeReadPreventsLostUpdate) {
   this->on_threads(6, [&] {
     for (int i = 0; i < 10; ++i) {
-      this->client_.run("raise", [&](tx& txn) {
+      this->client_.run("raise", retrying, [&](tx& txn) {
         EXPECT_TRUE(this->prices_->lock(txn, "price", tea));
         this->write(txn, this->read(txn, "cents") + 1);
       });
@@ -70,7 +71,7 @@ TYPED_TEST(RowsTest, LockBeforeReadPreventsLostUpdate) {
 TYPED_TEST(RowsTest, LockAfterReadSeesLatestRow) {
   this->on_threads(4, [&] {
     for (int i = 0; i < 10; ++i) {
-      this->client_.run("raise", [&](tx& txn) {
+      this->client_.run("raise", retrying, [&](tx& txn) {
         (void)this->read(txn, "cents");
         EXPECT_TRUE(this->prices_->lock(txn, "price", tea));
         this->write(txn, this->read(txn, "cents") + 1);
@@ -83,7 +84,7 @@ TYPED_TEST(RowsTest, LockAfterReadSeesLatestRow) {
 TYPED_TEST(RowsTest, AdvancePreventsLostUpdate) {
   this->on_threads(6, [&] {
     for (int i = 0; i < 10; ++i) {
-      this->client_.run("raise", [&](tx& txn) {
+      this->client_.run("raise", retrying, [&](tx& txn) {
         const int version = this->read(txn, "version");
         const int before = this->read(txn, "cents");
         this->prices_->advance_version(txn, "price", tea, version);
@@ -112,7 +113,7 @@ TYPED_TEST(RowsTest, ActionsCanLockAndCheckVersions) {
   const action raised = this->prices_->tcc("raise", raise, done, done);
   this->on_threads(4, [&] {
     for (int i = 0; i < 10; ++i)
-      this->client_.run("raise", [&](tx& txn) { raised(txn, i % 2 == 0 ? "lock" : "advance"); });
+      this->client_.run("raise", retrying, [&](tx& txn) { raised(txn, i % 2 == 0 ? "lock" : "advance"); });
   });
   EXPECT_EQ(this->cents(), "40");
 }
@@ -130,7 +131,7 @@ TYPED_TEST(RowsTest, ActionDoesNotBlockOnRetriedTransaction) {
   // In SQLite, actions must run before the transaction's first statement.
   const bool acts_first = std::is_same_v<TypeParam, InSqlite>;
   int attempts = 0;
-  this->client_.run("raise", {.timeout = 10s}, [&](tx& txn) {
+  this->client_.run("raise", {.timeout = 10s, .retry = retrying.retry}, [&](tx& txn) {
     ++attempts;
     if (acts_first) locked(txn);
     const int version = this->read(txn, "version");
@@ -170,7 +171,7 @@ TYPED_TEST(RowsTest, RetriesAfterVersionMismatch) {
   const int old = 0;
   this->in_.outside("update price set version = 1, cents = 7 where item = 'tea'");
   int attempts = 0;
-  this->client_.run("order", [&](tx& txn) {
+  this->client_.run("order", retrying, [&](tx& txn) {
     const int version = ++attempts == 1 ? old : this->read(txn, "version");
     this->prices_->expect_version(txn, "price", tea, version);
     TypeParam::query(this->prices_->enlist(txn), "update price set cents = 70 where item = 'milk'");
@@ -183,7 +184,7 @@ TYPED_TEST(RowsTest, RetriesAfterVersionMismatch) {
 TYPED_TEST(RowsTest, StaleExternalVersionFailsAfterOneRetry) {
   int attempts = 0;
   const auto cause = error_of<conflict>([&] {
-    this->client_.run("save", [&](tx& txn) {
+    this->client_.run("save", retrying, [&](tx& txn) {
       ++attempts;
       this->write(txn, 5);
       this->prices_->advance_version(txn, "price", tea, 17);
@@ -200,12 +201,12 @@ TYPED_TEST(RowsTest, CaughtConflictPreventsCommit) {
     this->write(txn, 5);
     EXPECT_THROW(this->prices_->advance_version(txn, "price", tea, 17), conflict);
   };
-  EXPECT_THROW(this->client_.run("save", ignore_conflict), conflict);
+  EXPECT_THROW(this->client_.run("save", retrying, ignore_conflict), conflict);
   const auto lock_nothing = [&](tx& txn) {
     this->write(txn, 5);
     EXPECT_THROW((void)this->prices_->lock(txn, "price", {}), misuse);
   };
-  EXPECT_THROW(this->client_.run("save", lock_nothing), misuse);
+  EXPECT_THROW(this->client_.run("save", retrying, lock_nothing), misuse);
   EXPECT_EQ(this->cents(), "0");
 }
 
@@ -239,7 +240,7 @@ TYPED_TEST(RowsTest, LockAllAvoidsDeadlocks) {
   this->on_threads(4, [&] {
     const bool turn = turned.exchange(!turned);
     for (int i = 0; i < 20; ++i) {
-      this->client_.run("swap", [&](tx& txn) {
+      this->client_.run("swap", retrying, [&](tx& txn) {
         ++attempts;
         const std::vector<row_key> keys = turn ? std::vector{tea, milk} : std::vector{milk, tea};
         EXPECT_EQ(this->prices_->lock_all(txn, "price", keys), 2u);

@@ -7,6 +7,7 @@
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/rows/all_databases.h"
 #include "tests/sdk/support/error_text.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -22,16 +23,16 @@ class SelfDeadlockTest : public ClusterFixture {
   void raise(tx& txn, const std::string& item) {
     Database::query(prices_->enlist(txn), "update price set cents = cents + 1 where item = '" + item + "'");
   }
-  void call_raise(tx& caller, const std::string& item, bool share = false) {
-    call request = caller.call();
+  void call_raise(tx& caller, const std::string& item, call_mode mode = call_mode::separate) {
+    call request = caller.call("prices", mode);
     const auto handler = [&](tx& txn) { raise(txn, item); };
-    request.complete(client_.serve("raise", request.headers(), handler, {.share = share}).headers);
+    request.complete(client_.serve("raise", request.headers(), handler).headers);
   }
   // Checks that `second` fails on its only attempt after a call has changed the price of tea.
   void expect_self_deadlock(const std::function<void(tx&)>& second) {
     int attempts = 0;
     const auto cause = error_of<misuse>([&] {
-      client_.run("twice", [&](tx& txn) {
+      client_.run("twice", {.retry = {.max_attempts = 3}, .calls = call_mode::separate}, [&](tx& txn) {
         ++attempts;
         call_raise(txn, "tea");
         second(txn);
@@ -51,9 +52,9 @@ TYPED_TEST_SUITE(SelfDeadlockTest, Databases, NameOfDatabase);
 
 TYPED_TEST(SelfDeadlockTest, SecondCallFailsAndShareFixesIt) {
   this->expect_self_deadlock([&](tx& txn) { this->call_raise(txn, "tea"); });
-  this->client_.run("shared", [&](tx& txn) {
-    this->call_raise(txn, "tea", true);
-    this->call_raise(txn, "tea", true);
+  this->client_.run("shared", retrying, [&](tx& txn) {
+    this->call_raise(txn, "tea", call_mode::shared);
+    this->call_raise(txn, "tea", call_mode::shared);
   });
   EXPECT_TRUE(eventually([&] { return this->unfinished() == 0; }));
   EXPECT_EQ(this->cents(), "2");
@@ -67,7 +68,7 @@ TYPED_TEST(SelfDeadlockTest, WaitForAnotherTransactionContinues) {
   tx other = this->client_.begin("other");
   this->call_raise(other, "tea");
   auto waiter = std::async(std::launch::async, [&] {
-    this->client_.run("waiter", [&](tx& txn) {
+    this->client_.run("waiter", retrying, [&](tx& txn) {
       if constexpr (!std::is_same_v<TypeParam, InSqlite>) this->call_raise(txn, "milk");
       this->call_raise(txn, "tea");
     });

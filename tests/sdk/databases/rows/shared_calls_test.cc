@@ -19,7 +19,7 @@ class SharedCallsTest : public ClusterFixture {
     query(txn, "update price set cents = cents + " + std::to_string(cents) + " where item = 'tea'");
   }
   reply serve(const call& request, const std::function<void(tx&)>& handler) {
-    return client_.serve("raise", request.headers(), handler, {.share = true});
+    return client_.serve("raise", request.headers(), handler);
   }
   void call_raise(tx& caller, int cents) {
     call request = caller.call();
@@ -51,7 +51,7 @@ class SharedCallsTest : public ClusterFixture {
 TYPED_TEST_SUITE(SharedCallsTest, Databases, NameOfDatabase);
 
 TYPED_TEST(SharedCallsTest, ExpectedErrorRevertsOnlyItsCall) {
-  this->client_.run("raise", {.retry = retry::never()}, [&](tx& txn) {
+  this->client_.run("raise", {.calls = call_mode::shared}, [&](tx& txn) {
     for (const int cents : {1, 10}) {
       call conflicting = txn.call();
       this->call_with_conflict(conflicting);
@@ -63,7 +63,7 @@ TYPED_TEST(SharedCallsTest, ExpectedErrorRevertsOnlyItsCall) {
 
 // The response to a failed request is not cached, so only the branch knows that it has served the path.
 TYPED_TEST(SharedCallsTest, DuplicateIsNotRunAndKeepsBranch) {
-  this->client_.run("raise", {.retry = retry::never()}, [&](tx& txn) {
+  this->client_.run("raise", {.calls = call_mode::shared}, [&](tx& txn) {
     this->call_raise(txn, 1);
     call conflicting = txn.call();
     this->call_with_conflict(conflicting);
@@ -86,13 +86,33 @@ TEST_F(SharedCallsOnPostgres, CallFailsIfItHasFailedOrEndedTheTransaction) {
       }
     };
 
-    tx txn = client_.begin("raise");
+    tx txn = client_.begin("raise", {.calls = call_mode::shared});
     call_raise(txn, 1);
     EXPECT_THAT([&] { (void)serve(txn.call(), handler); },
                 ::testing::ThrowsMessage<error>(::testing::HasSubstr(code)));
     client_.rollback(txn);
   }
   EXPECT_EQ(cents(), "0");
+}
+
+// Two transactions may each wait for a connection that the other keeps until its commit.
+TEST_F(SharedCallsOnPostgres, WaitsOnlyBrieflyForAConnection) {
+  prices_.reset();
+  const postgres::options one_connection{
+      .max_connections = 1, .pool_timeout = std::chrono::minutes(1), .allow_non_durable = true};
+  prices_ = std::make_unique<postgres::resource>(client_, "prices", in_.connect(), one_connection);
+
+  tx first = client_.begin("raise", {.calls = call_mode::shared});
+  tx second = client_.begin("raise", {.calls = call_mode::shared});
+  call_raise(first, 1);
+
+  const auto start = std::chrono::steady_clock::now();
+  EXPECT_THAT([&] { call_raise(second, 1); },
+              ::testing::ThrowsMessage<error>(::testing::HasSubstr("VOW-5210")));
+  EXPECT_LT(std::chrono::steady_clock::now() - start, std::chrono::seconds(30));
+
+  client_.rollback(first);
+  client_.rollback(second);
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/rows/databases.h"
+#include "tests/support/retrying.h"
 
 namespace vow::sdk {
 namespace {
@@ -79,7 +80,7 @@ class WriteSkewTest : public ClusterFixture {
  private:
   void withdraw(const Account& from, const Account& other, Remedy remedy,
                 const std::function<void()>& after_reads) {
-    client_.run("withdraw", [&](tx& txn) {
+    client_.run("withdraw", retrying, [&](tx& txn) {
       if (remedy == Remedy::transaction_lock) txn.lock("accounts");
       if (remedy == Remedy::row_locks) {
         EXPECT_TRUE(checking_.served->lock(txn, "account", checking_.key()));

@@ -8,7 +8,7 @@ vow_test(sdk_poco IN sdk
 vow_test_program(payments_process SOURCES payments_process.cc DEPENDS sdk_poco sdk_postgres sdk_mysql sdk_sqlite)
 
 vow_test(sdk_charge_once IN databases
-  SOURCES charge_once_test.cc
+  SOURCES charge_once_test.cc forward_test.cc
   DEPENDS sdk_poco sdk_postgres sdk_mysql sdk_sqlite in_process_cluster postgres_server mysql_server
   RUNS VOW_PAYMENTS=payments_process
   LABELS slow

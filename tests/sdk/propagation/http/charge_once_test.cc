@@ -15,6 +15,7 @@
 #include "tests/sdk/propagation/http/db_inspector.h"
 #include "tests/sdk/propagation/http/payments.h"
 #include "tests/support/child_process.h"
+#include "tests/support/retrying.h"
 #include "tests/support/tcp_proxy.h"
 
 namespace vow::poco {
@@ -175,7 +176,7 @@ class BlockedRequestTest : public ChargeOnceTest {
     const std::uint16_t other_port = start_other_instance();
     TcpProxy proxy([&](int i) -> TcpProxy::Route { return {.port = i == 0 ? payments.port() : other_port}; });
     proxy_ptr = &proxy;
-    shop_.run("order", [&](tx& txn) { (void)order(txn, proxy.port()); });
+    shop_.run("order", retrying, [&](tx& txn) { (void)order(txn, proxy.port()); });
     expect_orders(1);
   }
 };
@@ -195,7 +196,7 @@ TEST_P(ChargeOnceTest, RetryOnOtherInstanceAfterFirstRequest) {
     return {.port = i == 0 ? payments.port() : other_port, .response_bytes = i == 0 ? 0 : 1U << 20};
   });
   int attempts = 0;
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     ++attempts;
     (void)order(txn, proxy.port());
   });
@@ -247,7 +248,8 @@ class ChainTest : public ChargeOnceTest {
   }
 
   SqliteInspector ledger_db_{directory_.path() + "/books.db"};
-  Payments ledger_{options("ledger"), ledger_db_.location()};
+  Payments ledger_{options("ledger"),
+                   {"sqlite", ledger_db_.location().address, /*database=*/"", "ledger-db"}};
 };
 
 // The ledger cannot tell the repeated request from that of a second run of the payment service, which may
@@ -258,7 +260,7 @@ TEST_P(ChainTest, LostLedgerResponseRetriesTheTransaction) {
   });
   Payments payments(options("payments"), payments_db_->location(),
                     {.after = [&](tx& txn) { book(txn, to_ledger.port()); }});
-  shop_.run("order", [&](tx& txn) { (void)order(txn, payments.port()); });
+  shop_.run("order", retrying, [&](tx& txn) { (void)order(txn, payments.port()); });
   EXPECT_GE(payments.requests(), 2);
   EXPECT_EQ(ledger_.charges(), payments.requests()) << "the repeated request must not run";
   expect_orders(1);

@@ -18,6 +18,7 @@ struct DbLocation {
   std::string kind;      // "postgres", "mariadb" or "sqlite"
   std::string address;   // connection string, socket path or file path
   std::string database;  // MariaDB database name
+  std::string resource = "money-db";
 };
 
 // The schema deliberately has no constraint that would prevent a duplicate charge.
@@ -42,7 +43,7 @@ class PaymentsDb {
 class PostgresPaymentsDb final : public PaymentsDb {
  public:
   PostgresPaymentsDb(client& owner, const DbLocation& location)
-      : resource_(owner, "money-db",
+      : resource_(owner, location.resource,
                   [dsn = location.address] { return std::make_unique<pqxx::connection>(dsn); }) {}
 
  private:
@@ -53,7 +54,7 @@ class PostgresPaymentsDb final : public PaymentsDb {
 class MariadbPaymentsDb final : public PaymentsDb {
  public:
   MariadbPaymentsDb(client& owner, const DbLocation& location)
-      : resource_(owner, "money-db", mysql::connect_to(parameters(location))) {}
+      : resource_(owner, location.resource, mysql::connect_to(parameters(location))) {}
 
  private:
   static mysql::parameters parameters(const DbLocation& location) {
@@ -69,8 +70,8 @@ class MariadbPaymentsDb final : public PaymentsDb {
 
 class SqlitePaymentsDb final : public PaymentsDb {
  public:
-  SqlitePaymentsDb(client& owner, const DbLocation& location, const std::string& name = "money-db")
-      : resource_(owner, name, location.address) {}
+  SqlitePaymentsDb(client& owner, const DbLocation& location)
+      : resource_(owner, location.resource, location.address) {}
 
  private:
   void run(tx& txn, const std::string& sql) override { sqlite::run(resource_.enlist(txn), sql); }

@@ -9,6 +9,7 @@
 
 #include "tests/sdk/propagation/http/two_services.h"
 #include "tests/support/free_ports.h"
+#include "tests/support/retrying.h"
 #include "tests/support/tcp_proxy.h"
 
 namespace vow::poco {
@@ -109,7 +110,7 @@ TEST_F(PocoSendTest, RetryKeepsHeadersAndBody) {
   });
   HTTPRequest request = post();
   request.set("traceparent", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01");
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     HTTPClientSession payments("127.0.0.1", proxy.port());
     (void)send(txn, payments, request, "amount=10");
   });
@@ -127,7 +128,8 @@ TEST_F(PocoSendTest, RetriesLostResponseAndExecutesOnce) {
       return {.port = service_.port(), .response_bytes = i == 0 ? delivered_bytes : 1U << 20};
     });
     const int before = payments_made_;
-    const std::string receipt = shop_.run("order", [&](tx& txn) { return order(txn, proxy.port()).body; });
+    const std::string receipt =
+        shop_.run("order", retrying, [&](tx& txn) { return order(txn, proxy.port()).body; });
     EXPECT_EQ(receipt, "receipt " + std::to_string(before + 1));
     EXPECT_EQ(proxy.connections(), 2);
     EXPECT_EQ(payments_made_, before + 1);
@@ -143,7 +145,7 @@ TEST_F(PocoSendTest, RetriesTruncatedResponse) {
   const TcpProxy proxy([&](int i) -> TcpProxy::Route {
     return {.port = service.port(), .response_bytes = i == 0 ? 5'000U : 1U << 20};
   });
-  EXPECT_EQ(shop_.run("order", [&](tx& txn) { return order(txn, proxy.port()).body; }), long_body);
+  EXPECT_EQ(shop_.run("order", retrying, [&](tx& txn) { return order(txn, proxy.port()).body; }), long_body);
   EXPECT_EQ(proxy.connections(), 2);
   expect_orders(1);
 }
@@ -174,7 +176,7 @@ TEST_F(PocoSendTest, ReconnectsAfterConnectionCloses) {
   HTTPClientSession payments("127.0.0.1", proxy.port());
   payments.setKeepAlive(true);
   const auto order_once = [&] {
-    shop_.run("order", [&](tx& txn) {
+    shop_.run("order", retrying, [&](tx& txn) {
       orders_.enlist(txn).add("order", 1);
       (void)send(txn, payments, post());
     });
@@ -300,7 +302,7 @@ TEST_F(PocoSendTest, ContinuesOnlyAfterListedStatus) {
   });
   int attempts = 0;
   const auto try_both = [&](int expected) {
-    return shop_.try_run("order", {}, [&](tx& txn) {
+    return shop_.try_run("order", retrying, [&](tx& txn) {
       ++attempts;
       try {
         HTTPClientSession session("127.0.0.1", declining.port());
@@ -322,24 +324,24 @@ TEST_F(PocoSendTest, ContinuesOnlyAfterListedStatus) {
   expect_orders(1);
 }
 
-TEST_F(PocoSendTest, WarnsOnceIfHostIsCalledAgainAfterWrite) {
+TEST_F(PocoSendTest, WarnsOnceAboutAServiceThatListsNoUses) {
   std::atomic<int> warnings{0};
   client_options counting = options("another shop");
   counting.log = [&](log_level, std::string_view message) {
-    warnings += message.starts_with("a transaction calls");
+    warnings += message.find("has no header vow-resources") != std::string_view::npos;
   };
   client shop(counting);
-  const auto call_in_turn = [&](const std::vector<std::string>& methods) {
-    shop.run("order", [&](tx& txn) {
-      HTTPClientSession session("127.0.0.1", service_.port());
-      for (const std::string& method : methods)
-        (void)send(txn, session, {method, "/pay", HTTPRequest::HTTP_1_1});
-    });
-  };
+  const HttpService outdated([](HTTPServerRequest&, HTTPServerResponse& response) {
+    response.set("vow-branches", "1.a.5");
+    response.sendBuffer("", 0);
+  });
 
-  call_in_turn({"GET", "POST"});
-  EXPECT_EQ(warnings, 0);
-  call_in_turn({"POST", "GET", "GET"});
+  tx txn = shop.begin("order");
+  for (const char* path : {"/pay", "/refund"}) {
+    HTTPClientSession session("127.0.0.1", outdated.port());
+    (void)send(txn, session, post(path));
+  }
+  shop.rollback(txn);
   EXPECT_EQ(warnings, 1);
 }
 

@@ -10,6 +10,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sdk/propagation/http/two_services.h"
+#include "tests/support/retrying.h"
 
 namespace vow::poco {
 namespace {
@@ -55,7 +56,7 @@ class PocoServeTest : public TwoServices {
 };
 
 TEST_F(PocoServeTest, ReplaysResponseToRetry) {
-  shop_.run("order", [&](tx& txn) {
+  shop_.run("order", retrying, [&](tx& txn) {
     call payment_call = txn.call();
     const http_response first = send_raw(payment_call.headers());
     const http_response second = send_raw(payment_call.headers());
@@ -237,7 +238,8 @@ TEST_F(PocoServeTest, RetriesDeadlockInService) {
     if (payments_made_ == 1) throw std::runtime_error("deadlock");
     return receipt;
   };
-  EXPECT_EQ(shop_.run("order", [&](tx& txn) { return order(txn, service_.port()).body; }), "receipt 2");
+  EXPECT_EQ(shop_.run("order", retrying, [&](tx& txn) { return order(txn, service_.port()).body; }),
+            "receipt 2");
   expect_orders(1);
 }
 

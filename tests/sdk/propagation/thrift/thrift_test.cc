@@ -22,6 +22,7 @@
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/tracing/recording_tracer.h"
 #include "tests/support/free_ports.h"
+#include "tests/support/retrying.h"
 #include "tests/support/tcp_proxy.h"
 
 namespace vow::thrift {
@@ -157,7 +158,7 @@ TEST_F(ThriftTest, RetriesLostResponseAndExecutesOnce) {
     });
     const int before = payments_made_;
     PaymentsClient payments = make_client(proxy.port());
-    EXPECT_EQ(shop_.run("order", [&](tx& txn) { return order(txn, payments).receipt; }),
+    EXPECT_EQ(shop_.run("order", retrying, [&](tx& txn) { return order(txn, payments).receipt; }),
               "receipt " + std::to_string(before + 1));
     EXPECT_EQ(proxy.connections(), 2);
     EXPECT_EQ(payments_made_, before + 1);
@@ -170,7 +171,7 @@ TEST_F(ThriftTest, RetriesStalledResponse) {
     return {.port = server_.port(), .response_bytes = i == 0 ? 20U : 1U << 20, .hang = true};
   });
   PaymentsClient payments = make_client(proxy.port());
-  const std::string receipt = shop_.run("order", [&](tx& txn) {
+  const std::string receipt = shop_.run("order", retrying, [&](tx& txn) {
     return order(txn, payments, {.timeout = 300ms, .retry = retry::exponential(20)}).receipt;
   });
   EXPECT_EQ(receipt, "receipt 1");
@@ -180,7 +181,7 @@ TEST_F(ThriftTest, RetriesStalledResponse) {
 TEST_F(ThriftTest, ReconnectsAfterConnectionCloses) {
   TcpProxy proxy([&](int) -> TcpProxy::Route { return {.port = server_.port()}; });
   PaymentsClient payments = make_client(proxy.port());
-  shop_.run("order", [&](tx& txn) { (void)order(txn, payments); });
+  shop_.run("order", retrying, [&](tx& txn) { (void)order(txn, payments); });
   proxy.disconnect_all();
   shop_.run("order", {.retry = retry::never()}, [&](tx& txn) { (void)order(txn, payments); });
   EXPECT_EQ(proxy.connections(), 2);
@@ -223,7 +224,7 @@ TEST_F(ThriftTest, RetriesTransientFailure) {
     if (payments_made_ == 1) throw std::runtime_error("deadlock");
   };
   PaymentsClient payments = make_client(server_.port());
-  EXPECT_EQ(shop_.run("order", [&](tx& txn) { return order(txn, payments).receipt; }), "receipt 2");
+  EXPECT_EQ(shop_.run("order", retrying, [&](tx& txn) { return order(txn, payments).receipt; }), "receipt 2");
   expect_orders(1);
 }
 
@@ -303,6 +304,24 @@ TEST_F(ThriftTest, SupportsManualPropagation) {
   expect_orders(1);
 }
 
+TEST_F(ThriftTest, CarriesTheCallModeAndTheUses) {
+  int total = 0;
+  work_ = [&](tx& txn, PayResponse& response) {
+    pay(txn, response);
+    total = accounts_.enlist(txn).added("money");
+  };
+  const auto order_twice = [&](tx& txn) {
+    PaymentsClient payments = make_client(server_.port());
+    (void)order(txn, payments);
+    (void)order(txn, payments);
+  };
+
+  EXPECT_THAT(shop_.try_run("order", {}, order_twice).error().what(), HasSubstr("VOW-5060"));
+  shop_.run("order", {.calls = call_mode::shared}, order_twice);
+  EXPECT_EQ(total, -20);
+  expect_orders(2);
+}
+
 TEST_F(ThriftTest, CallsASeataServiceOnlyIfMarkedAndRegistered) {
   acts_like_seata_ = true;
   const auto place = [&](bool registered, bool seata) {
@@ -314,7 +333,7 @@ TEST_F(ThriftTest, CallsASeataServiceOnlyIfMarkedAndRegistered) {
 
   EXPECT_THAT(place(/*registered=*/false, /*seata=*/true).error().what(), HasSubstr("VOW-5004: cannot call"));
   EXPECT_THAT(place(/*registered=*/false, /*seata=*/false).error().what(),
-              HasSubstr("has only the header TX_XID"));
+              HasSubstr("has no valid vow-context"));
   EXPECT_EQ(place(/*registered=*/true, /*seata=*/false).error().code(), "VOW-5009");
   expect_orders(0);
 

@@ -23,6 +23,8 @@ class RecordStore final : public sql::Store {
   void create_table() override;
   // Any branch creates the table, and queries treat a missing one as empty.
   [[nodiscard]] bool table_exists() const override { return true; }
+  // Has no key, because an open shared branch occupies the only connection that could read it.
+  [[nodiscard]] std::string holder_key(const std::string&) override { return {}; }
   void transact(const preparation& id, const transaction& work) override;
 
  private:

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <exception>
 #include <functional>
+#include <optional>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -37,6 +38,8 @@ struct call_options {
   /// Marks a service that takes part through a Seata client; see tx::seata_call(). The status OK completes
   /// the call, and `expect` does not apply.
   bool seata = false;
+  /// Replaces run_options::calls for this call. Shared calls are not forwarded, so they must all reach one process.
+  std::optional<call_mode> mode{};
 };
 
 /// The call ended with a status that is neither OK nor expected.
@@ -106,13 +109,13 @@ inline call_result call_with_retries(service::request_retrier& retrier, const he
 ///
 /// Throws status_error for an expected status; catch it to continue. Throws bad_status for any other failure of the
 /// service, and rolled_back if it does not respond. The transaction then cannot commit, even if the application
-/// catches the error; client::run() retries if the error is retryable.
+/// catches the error.
 template <class Stub, class Owner, class Request, class Response>
 Response call(tx& txn, Stub& stub,
               ::grpc::Status (Owner::*method)(::grpc::ClientContext*, const Request&, Response*),
               const std::type_identity_t<Request>& request, const call_options& options = {}) {
   const std::string target = "the gRPC service for " + std::string(request.GetTypeName());
-  vow::call outgoing = options.seata ? txn.seata_call(target) : txn.call();
+  vow::call outgoing = options.seata ? txn.seata_call(target) : txn.call(target, options.mode);
   service::request_retrier retrier(txn, target, options.retry);
 
   Response response;

@@ -176,7 +176,7 @@ class statement {
 
 /// Throws the vow::error for a prepared statement that has failed. Call it from your own wrapper of
 /// `mysql_stmt_execute()` before the statement is closed. Closing it clears the connection's error, after which
-/// client::run() cannot tell that a deadlock or a lock timeout should be retried. If the statement has `NOWAIT`,
+/// client::run() cannot tell that a deadlock or a lock timeout is transient. If the statement has `NOWAIT`,
 /// pass its SQL as `operation`.
 ///
 /// @code

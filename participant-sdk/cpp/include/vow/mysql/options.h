@@ -28,7 +28,7 @@ struct options {
   /// connections, or four if that is greater, and one connection monitors the server. On MariaDB, a prepared
   /// branch holds its connection until phase two.
   std::uint32_t max_connections = 32;
-  /// Maximum wait for a free connection.
+  /// Maximum wait for a free connection. A shared branch waits for at most 2 s.
   std::chrono::milliseconds pool_timeout{5'000};
   /// Maximum wait for a row or table lock. Rounded up to whole seconds.
   std::chrono::milliseconds lock_timeout{2'000};

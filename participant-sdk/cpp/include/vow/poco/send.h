@@ -6,8 +6,10 @@
 #include <chrono>
 #include <exception>
 #include <istream>
+#include <optional>
 #include <ostream>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -21,6 +23,7 @@
 
 #include "vow/call.h"
 #include "vow/error.h"
+#include "vow/poco/exchange.h"
 #include "vow/poco/problem.h"
 #include "vow/service.h"
 #include "vow/tx.h"
@@ -33,12 +36,14 @@ using Poco::Net::HTTPRequest;
 /// Options for one call.
 struct send_options {
   /// The 4xx statuses after which the transaction continues, such as `{404}`. send() returns such a response
-  /// if the service confirms that the request had no effect.
+  /// if the service confirms that the request had no effect. A 2xx status applies to a response with the header `vow-failed`.
   std::vector<int> expect{};
   vow::retry retry = service::default_retry;
   /// Marks a service that takes part through a Seata client; see tx::seata_call(). Any 2xx status completes
   /// the call, and `expect` does not apply.
   bool seata = false;
+  /// Replaces run_options::calls for this call.
+  std::optional<call_mode> mode{};
 };
 
 /// A service's HTTP response.
@@ -47,7 +52,7 @@ struct http_response {
   std::string body;
 };
 
-/// The service responded with a status that is neither 2xx nor expected.
+/// The service responded with an unexpected failure: a status other than 2xx, or the header `vow-failed`.
 class bad_status : public rolled_back {
  public:
   /// Constructs the error from the service's response.
@@ -83,16 +88,6 @@ class bounded_timeout {
   const Poco::Timespan previous_;
 };
 
-// Detects a truncated body, because POCO treats a closed connection as the end of the body.
-inline bool is_complete(const HTTPRequest& request, const http_response& received) {
-  const auto status = received.head.getStatus();
-  const bool has_no_body = request.getMethod() == HTTPRequest::HTTP_HEAD ||
-                           status == HTTPResponse::HTTP_NO_CONTENT ||
-                           status == HTTPResponse::HTTP_NOT_MODIFIED;
-  return has_no_body || !received.head.hasContentLength() ||
-         received.head.getContentLength64() == static_cast<Poco::Int64>(received.body.size());
-}
-
 // Sends the request once. Throws a POCO exception if the response is incomplete.
 inline http_response send_once(HTTPClientSession& session, HTTPRequest request, const std::string& body) {
   const std::string& method = request.getMethod();
@@ -106,7 +101,9 @@ inline http_response send_once(HTTPClientSession& session, HTTPRequest request, 
   std::istream& stream = session.receiveResponse(received.head);
   Poco::StreamCopier::copyToString(stream, received.body);
   if (session.networkException() != nullptr) session.networkException()->rethrow();
-  if (!is_complete(request, received)) throw Poco::Net::NoMessageException("the response is truncated");
+  if (!has_no_body(request, received.head) && !has_declared_length(received.head, received.body)) {
+    throw Poco::Net::NoMessageException("the response is truncated");
+  }
   return received;
 }
 
@@ -129,18 +126,41 @@ inline http_response send_with_retries(service::request_retrier& request_retrier
   }
 }
 
+inline void set_headers(HTTPRequest& request, const vow::call& outgoing) {
+  // The application may have copied these from another request.
+  for (const std::string_view name : {seata_header, seata_header_alias, forwarded_header})
+    request.erase(std::string(name));
+
+  for (const auto& [name, value] : outgoing.headers()) {
+    if (name == traceparent_header && request.has(name)) continue;
+    request.erase(name);
+    request.set(name, value);
+  }
+}
+
 // Returns false if the response is a failure.
 inline bool complete(vow::call& outgoing, const HTTPResponse& head, const std::vector<int>& expected) {
-  const std::string name(branches_header);
-  const headers branches = head.has(name) ? headers{{name, head.get(name)}} : headers();
-  if (is_success(head.getStatus())) {
-    outgoing.complete(branches);
+  const bool is_marked_as_failed = !head.get(std::string(failed_header), "").empty();
+  if (is_success(head.getStatus()) && !is_marked_as_failed) {
+    outgoing.complete(propagated_headers(head));
     return true;
   }
 
   const int status = head.getStatus();
-  const bool is_expected = status / 100 == 4 && std::ranges::find(expected, status) != expected.end();
-  return is_expected && outgoing.complete_expected(branches);
+  const bool may_be_expected = status / 100 == 4 || is_success(head.getStatus());
+  const bool is_expected = may_be_expected && std::ranges::find(expected, status) != expected.end();
+  return is_expected && outgoing.complete_expected(propagated_headers(head));
+}
+
+inline service::error_response describe_failure(const http_response& received) {
+  service::error_response failure = parse_error_response(received.head, received.body);
+  if (!is_success(received.head.getStatus())) return failure;
+
+  // The status says nothing about such a failure, so quote the application's own message.
+  constexpr std::size_t max_quoted_bytes = 200;
+  failure.message += ", marked as a failure: " + received.body.substr(0, max_quoted_bytes);
+  failure.retryable = false;
+  return failure;
 }
 
 }  // namespace detail
@@ -153,9 +173,12 @@ inline bool complete(vow::call& outgoing, const HTTPResponse& head, const std::v
 /// a session timeout of a few seconds to leave time for retries. In a registered transaction, the call is
 /// not retried.
 ///
-/// Throws bad_status for any other status, and rolled_back if there is no response. The transaction then cannot
-/// commit, even if the application catches the error; client::run() retries if the error is retryable. Redirects are not
-/// followed. Truncation of a response without Content-Length is not detected, but does not affect atomicity.
+/// A shared call turns on the session's keep-alive. Use one session for all such calls of a transaction to a host, so that
+/// they reach the same process.
+///
+/// Throws bad_status for any other response, and rolled_back if there is no response. The transaction then cannot
+/// commit, even if the application catches the error. Redirects are not followed. Truncation of a response without
+/// Content-Length is not detected, but does not affect atomicity.
 ///
 /// @code
 /// const Poco::Net::HTTPRequest refund("POST", "/refund", Poco::Net::HTTPMessage::HTTP_1_1);
@@ -168,11 +191,11 @@ inline http_response send(tx& txn, HTTPClientSession& session, HTTPRequest reque
   const std::string target =
       request.getMethod() + (session.secure() ? " https://" : " http://") + host + request.getURI();
 
-  const access_mode mode = is_write(request.getMethod()) ? access_mode::read_write : access_mode::read_only;
-  vow::call call = options.seata ? txn.seata_call(target) : txn.call(host, mode);
-  request.erase(std::string(seata_header));  // The application may have copied it from another request.
-  for (const auto& [name, value] : call.headers()) {
-    if (name != traceparent_header || !request.has(name)) request.set(name, value);
+  vow::call call = options.seata ? txn.seata_call(target) : txn.call(host, options.mode);
+  detail::set_headers(request, call);
+  if (call.mode() == call_mode::shared) {
+    session.setKeepAlive(true);
+    request.setKeepAlive(true);
   }
 
   service::request_retrier retrier(txn, target, options.retry);
@@ -180,8 +203,7 @@ inline http_response send(tx& txn, HTTPClientSession& session, HTTPRequest reque
     http_response received = detail::send_with_retries(retrier, session, request, body);
     if (detail::complete(call, received.head, options.expect)) return received;
 
-    error::details fields =
-        service::call_failure(txn, target, parse_error_response(received.head, received.body));
+    error::details fields = service::call_failure(txn, target, detail::describe_failure(received));
     throw bad_status(std::move(fields), std::move(received));
   } catch (...) {
     call.fail(std::current_exception());

@@ -2,7 +2,6 @@
 /// The server side of an HTTP call within a transaction.
 #pragma once
 
-#include <istream>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -10,11 +9,12 @@
 
 #include <Poco/Net/HTTPServerRequest.h>
 #include <Poco/Net/HTTPServerResponse.h>
-#include <Poco/String.h>
 
 #include "vow/call.h"
 #include "vow/client.h"
 #include "vow/error.h"
+#include "vow/poco/exchange.h"
+#include "vow/poco/forward.h"
 #include "vow/poco/problem.h"
 #include "vow/service.h"
 
@@ -30,21 +30,6 @@ struct unsuccessful_response : http_error {
       : http_error(head.getStatus(), head.getReason()), body(std::move(text)) {}
   std::string body;
 };
-
-inline headers propagated_headers(const Poco::Net::HTTPServerRequest& request) {
-  headers propagated;
-  for (const std::string_view header : {context_header, traceparent_header}) {
-    const std::string name(header);
-    if (request.has(name)) propagated[name] = request.get(name);
-  }
-
-  // Pass on every TX_XID, so that the client can reject different ones.
-  for (const auto& [name, value] : request) {
-    const std::string lower = Poco::toLower(name);
-    if (lower == seata_header || lower == seata_header_alias) propagated[lower] += value + ',';
-  }
-  return propagated;
-}
 
 template <class Handler>
 std::string run_handler(Handler& handler, tx& txn, const HTTPResponse& response) {
@@ -62,35 +47,6 @@ std::string run_handler(Handler& handler, tx& txn, const HTTPResponse& response)
   return body;
 }
 
-// Discards the unread request body, which would otherwise be parsed as the connection's next request.
-inline void skip_body(Poco::Net::HTTPServerRequest& request, Poco::Net::HTTPServerResponse& response) {
-  constexpr std::streamsize max_skipped_bytes = 1 << 20;
-  std::istream& rest = request.stream();
-  if (rest.good()) rest.ignore(max_skipped_bytes);
-  if (rest.good()) response.setKeepAlive(false);
-}
-
-// Sends the response. Its only vow-branches is that of `added`, because a failure must not complete the call.
-inline void respond(Poco::Net::HTTPServerRequest& request, Poco::Net::HTTPServerResponse& response,
-                    const headers& added, const std::string& body) {
-  skip_body(request, response);
-  response.erase(std::string(branches_header));
-  for (const auto& [name, value] : added) response.set(name, value);
-
-  // A client that follows a redirect would take the next response for the success of this request.
-  if (response.getStatus() / 100 == 3) response.erase("Location");
-  response.sendBuffer(body.data(), body.size());
-}
-
-// Sets the status and the headers of an error response, and returns its body.
-inline std::string set_problem(HTTPResponse& response, int code, const service::error_response& failure) {
-  const auto status = static_cast<HTTPResponse::HTTPStatus>(code);
-  response.setStatusAndReason(status);
-  response.setContentType(problem_type);
-  if (status == HTTPResponse::HTTP_SERVICE_UNAVAILABLE) response.set("Retry-After", "1");
-  return encode_problem(status, failure);
-}
-
 inline service::error_response plain_failure(std::string message) {
   return {.code = {}, .message = std::move(message), .remedy = {}, .retryable = false};
 }
@@ -105,10 +61,15 @@ inline service::error_response plain_failure(std::string message) {
 /// response also gets an application/problem+json body. For any
 /// other exception, responds with 500 without revealing the message and rethrows to POCO's ErrorHandler.
 ///
-/// run_options::allow_unused is implied unless the method is POST, PUT, PATCH or DELETE.
+/// run_options::allow_unused is implied unless the method is POST, PUT, PATCH or DELETE. A shared call may be passed on
+/// to another instance instead; see forward().
 template <blocking<tx&> Handler>
 void serve(client& owner, std::string_view name, Poco::Net::HTTPServerRequest& request,
            Poco::Net::HTTPServerResponse& response, Handler&& handler, run_options options = run_options{}) {
+  // Only a declared length reveals whether the application has already read a part of the body.
+  if (!request.getChunkedTransferEncoding() && poco::forward(owner, request, response)) return;
+
+  options.arrival = detail::arrival_of(request);
   if (!is_write(request.getMethod())) options.allow_unused = true;
   const auto run = [&](tx& txn) { return detail::run_handler(handler, txn, response); };
 
@@ -122,8 +83,7 @@ void serve(client& owner, std::string_view name, Poco::Net::HTTPServerRequest& r
     result.body = detail::set_problem(response, failure.status(), detail::plain_failure(failure.what()));
     result.headers = failure.headers();
   } catch (const error& failure) {
-    result.body =
-        detail::set_problem(response, service::http_status(failure), service::to_error_response(failure));
+    result.body = detail::set_problem(response, failure);
   } catch (...) {
     // Without a response, POCO would close the connection and the caller would retry.
     response.setKeepAlive(false);

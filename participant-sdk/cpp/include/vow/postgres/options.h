@@ -24,7 +24,7 @@ struct options {
   /// Size of the pool for branches and actions; an eighth is reserved for actions. Phase two and recovery open up to half as many more
   /// connections, or four if that is greater, and one connection monitors the server.
   std::size_t max_connections = 32;
-  /// Maximum wait for a free connection.
+  /// Maximum wait for a free connection. A shared branch waits for at most 2 s.
   std::chrono::milliseconds pool_timeout{5'000};
   /// Maximum wait of a statement for a lock. Deadlocks across databases are resolved by the coordinator's
   /// deadlock detector; this timeout is the fallback for those that it cannot see.

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <exception>
+#include <optional>
 #include <string>
 
 #include <thrift/TApplicationException.h>
@@ -32,6 +33,8 @@ struct call_options {
   /// Marks a service that takes part through a Seata client; see tx::seata_call(). Any result completes the
   /// call, and no exception does.
   bool seata = false;
+  /// Replaces run_options::calls for this call. Shared calls are not forwarded, so they must all reach one process.
+  std::optional<call_mode> mode{};
 };
 
 /// Returns the context to put in a request. Use it with complete() for methods whose signature call() does
@@ -40,15 +43,29 @@ struct call_options {
   Context context;
   const headers request = outgoing.headers();
   context.context = request.at(std::string(context_header));
-  context.__set_tx_xid(request.at(std::string(seata_header)));
+  context.__set_calls(request.at(std::string(calls_header)));
+  context.__set_resources(request.at(std::string(resources_header)));
+
+  const auto xid = request.find(std::string(seata_header));
+  if (xid != request.end()) context.__set_tx_xid(xid->second);
 
   const auto trace = request.find(std::string(traceparent_header));
   if (trace != request.end()) context.__set_traceparent(trace->second);
   return context;
 }
+
+namespace detail {
+
+inline headers to_headers(const Branches& response) {
+  return {{std::string(branches_header), response.branches},
+          {std::string(resources_header), response.resources}};
+}
+
+}  // namespace detail
+
 /// Completes a call with the branches from its response; see make_context().
 inline void complete(vow::call& outgoing, const Branches& branches) {
-  outgoing.complete({{std::string(branches_header), branches.branches}});
+  outgoing.complete(detail::to_headers(branches));
 }
 
 namespace detail {
@@ -142,8 +159,7 @@ void call_or_throw(const tx& txn, const std::string& target, Stub& stub, Method 
 template <class Expected>
 bool complete_expected(vow::call& outgoing, const TException& thrown) {
   const auto* const expected = dynamic_cast<const Expected*>(&thrown);
-  return expected != nullptr &&
-         outgoing.complete_expected({{std::string(branches_header), expected->vow.branches}});
+  return expected != nullptr && outgoing.complete_expected(to_headers(expected->vow));
 }
 
 }  // namespace detail
@@ -155,14 +171,14 @@ bool complete_expected(vow::call& outgoing, const TException& thrown) {
 /// according to `options` until the transaction's deadline. In a registered transaction, the call is not
 /// retried.
 ///
-/// Throws rolled_back if the service fails or does not respond; client::run() retries if the error is
-/// retryable. Declared exceptions other than vow.CallFailed propagate. The transaction can commit after one of
+/// Throws rolled_back if the service fails or does not respond.
+/// Declared exceptions other than vow.CallFailed propagate. The transaction can commit after one of
 /// them only if both this call and the service's serve() list its type in `Expected`.
 template <class... Expected, class Stub, class Owner, class Response, class Request>
 Response call(tx& txn, Stub& stub, void (Owner::*method)(Response&, const Request&), Request request,
               const call_options& options = {}) {
   const std::string target = "the service at " + detail::peer_name(*stub.getInputProtocol()->getTransport());
-  vow::call outgoing = options.seata ? txn.seata_call(target) : txn.call();
+  vow::call outgoing = options.seata ? txn.seata_call(target) : txn.call(target, options.mode);
   request.vow = make_context(outgoing);
 
   try {

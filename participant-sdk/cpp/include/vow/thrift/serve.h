@@ -51,6 +51,9 @@ inline Branches to_branches(const headers& response) {
   Branches result;
   const auto found = response.find(std::string(branches_header));
   if (found != response.end()) result.branches = found->second;
+
+  const auto uses = response.find(std::string(resources_header));
+  if (uses != response.end()) result.__set_resources(uses->second);
   return result;
 }
 
@@ -93,6 +96,8 @@ void serve(client& owner, std::string_view name, const Request& request, Respons
 
   try {
     headers propagated{{std::string(context_header), request.vow.context},
+                       {std::string(calls_header), request.vow.calls},
+                       {std::string(resources_header), request.vow.resources},
                        {std::string(seata_header), request.vow.tx_xid}};
     if (!request.vow.traceparent.empty()) propagated.emplace(traceparent_header, request.vow.traceparent);
     const reply served = owner.serve(name, propagated, run_and_serialize, options);

@@ -38,8 +38,8 @@ decision<T> commit_with(T value) {
   return {std::move(value), true};
 }
 
-/// Returns a result that rolls back the transaction without an exception. The body is not retried, unless the
-/// SDK has seen a transient failure in it.
+/// Returns a result that rolls back the transaction without an exception. If the SDK has seen a transient failure in the
+/// body, that failure takes the place of the result.
 template <class T>
 decision<T> rollback_with(T value) {
   return {std::move(value), false};

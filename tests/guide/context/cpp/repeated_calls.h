@@ -1,0 +1,1 @@
+extern const std::function<void(vow::tx&)> buy;

@@ -1,0 +1,5 @@
+package fragments
+
+import "context"
+
+var checkout func(context.Context) error

@@ -1,0 +1,5 @@
+package fragments
+
+import "context"
+
+var buy func(context.Context) error
