@@ -84,7 +84,7 @@ async def deposit(credit: Deposit, session: Session):
 
 
 @app.post("/accounts", status_code=201)
-@vow.route("mandatory", share=True)
+@vow.route("mandatory")
 async def open_account(credit: Deposit, session: Session):
     session.add(Account(id=credit.account, balance_cents=credit.amount_cents))
     session.add(Entry(transfer=credit.transfer, account_id=credit.account, amount_cents=credit.amount_cents))
@@ -92,7 +92,7 @@ async def open_account(credit: Deposit, session: Session):
 
 
 @app.get("/accounts/{account_id}")
-@vow.route("mandatory", share=True)
+@vow.route("mandatory")
 async def get_account(account_id: int, session: Session):
     account = await session.get(Account, account_id)
     if account is None:

@@ -19,7 +19,7 @@ _STICKY_PEERS = _urls("STICKY_PEERS")
 
 _transport = vow.httpx.AsyncTransport(
     hosts=[urlsplit(url).netloc for url in _PEERS.values()],
-    sticky_hosts=[urlsplit(url).netloc for url in _STICKY_PEERS.values()],
+    shared_hosts=[urlsplit(url).netloc for url in _STICKY_PEERS.values()],
 )
 _http = httpx.AsyncClient(transport=_transport, headers={"Authorization": AUTHORIZATION}, timeout=10)
 

@@ -28,6 +28,7 @@ Json = dict[str, Any]
 ROUTES: dict[str, Json] = {
     "/serve": {},
     "/serve/shared": {"share": True},
+    "/serve/unshared": {"share": False},
     "/serve/unused": {"allow_unused": True},
     "/serve/required": {"mode": "required"},
     "/serve/registered": {"mode": "required", "registered": True},
@@ -84,7 +85,8 @@ class Bank:
         self.database = open_database(client, name, url)
         transport = Transport(
             ["127.0.0.1"],
-            sticky_hosts=["127.0.0.2"],
+            shared_hosts=["127.0.0.2"],
+            separate_hosts=["127.0.0.4"],
             seata_hosts=["127.0.0.3"],
             factory=lambda: HTTPTransport(verify=False),
         )
@@ -192,8 +194,11 @@ class Bank:
 
     def run(self, request: Json) -> Json:
         timeout = request["timeout_ms"] / 1000
-        options = vow.Options(timeout=timeout, outcome_timeout=timeout, max_attempts=request["attempts"])
-        options["registered"] = request.get("registered", False)
+        options = vow.Options(timeout=timeout, outcome_timeout=timeout, registered=request.get("registered", False))
+        if "attempts" in request:
+            options["max_attempts"] = request["attempts"]
+        if "calls" in request:
+            options["calls"] = request["calls"]
 
         def transfer(transaction: vow.Transaction) -> str:
             self.perform(request["work"])
@@ -256,17 +261,23 @@ class Bank:
 
 def error_response(error: Exception) -> Json:
     if isinstance(error, vow.Error):
-        return {"outcome": error.outcome, "code": error.code, "remedy": error.remedy, "message": str(error)}
-    return {"outcome": "rolled_back", "code": "", "remedy": "", "message": repr(error)}
+        details = {"code": error.code, "remedy": error.remedy, "message": str(error), "retryable": error.retryable}
+        return {"outcome": error.outcome, **details}
+    return {"outcome": "rolled_back", "code": "", "remedy": "", "message": repr(error), "retryable": False}
 
 
-def handle(bank: Bank | vow.Error, path: str, request: Json, traceparent: str) -> Json:
+def is_failure(status: int, headers: object, body: bytes) -> bool:
+    envelope = json.loads(body)
+    return isinstance(envelope, dict) and envelope.get("code") == 500
+
+
+def handle(bank: Bank | vow.Error, path: str, request: Json, traceparent: str) -> object:
     if isinstance(bank, vow.Error):
         return error_response(bank)
     if path in ROUTES:
         with ignoring_errors(request.get("catch")):
             bank.perform(request)
-        return {}
+        return request.get("body", {})
 
     token = context.attach(propagate.extract({"traceparent": traceparent}))
     try:
@@ -308,7 +319,8 @@ def main() -> None:
     def is_trusted(request: vow.Request) -> bool:
         return "bank-untrusted" not in request.headers
 
-    routes = {path: VowMiddleware(application, client, trusted=is_trusted, **ROUTES[path]) for path in ROUTES}
+    common: Json = {"trusted": is_trusted, "is_failure": is_failure}
+    routes = {path: VowMiddleware(application, client, **common, **ROUTES[path]) for path in ROUTES}
 
     def dispatch(environ: Json, start_response: Callable[..., Any]) -> Iterable[bytes]:
         return routes.get(environ["PATH_INFO"], application)(environ, start_response)

@@ -1,4 +1,4 @@
-"""A threaded WSGI server for POST requests. Unlike wsgiref, it keeps connections alive, which sticky hosts need."""
+"""A threaded WSGI server for POST requests. Unlike wsgiref, it keeps connections alive, as shared calls expect."""
 
 import io
 import logging
@@ -28,6 +28,7 @@ class _Handler(BaseHTTPRequestHandler):
         environ: dict[str, Any] = {f"HTTP_{k.upper().replace('-', '_')}": v for k, v in self.headers.items()}
         environ.update(REQUEST_METHOD="POST", PATH_INFO=self.path, CONTENT_LENGTH=str(len(request)))
         environ["wsgi.input"] = io.BytesIO(request)
+        environ["gunicorn.socket"] = self.connection  # reveals the address of this instance, as Gunicorn does
 
         try:
             body = b"".join(self.server.application(environ, self._start_response))

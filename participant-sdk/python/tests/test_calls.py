@@ -7,6 +7,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import flask
 import httpx
 import httpx2
 import pytest
@@ -105,20 +106,55 @@ def test_invalid_hosts_are_rejected(hosts):
         Hosts(hosts)
 
 
-def test_repeated_host_gets_one_warning(bank, url, caplog):
-    http = http_client()
-    bank.client.run(lambda _: post(http, url, account=1))
-    bank.client.run(lambda _: post(http, url, account=1))
-    assert "share=True" not in caplog.text
+def test_concurrent_calls_conflict_unless_they_are_separate(bank, web_servers, new_client):
+    def view(body):
+        account = httpx.QueryParams(body.decode())["account"]
+        bank.west.connection().execute("update account set balance = balance + 10 where id = %s", [account])
+        both_running.wait(30)
+        return 200
 
-    for _ in range(2):
-        bank.client.run(lambda _: [post(http, url, account=account) for account in (1, 2)])
-    assert caplog.text.count("share=True") == 1
+    def credit_both(_):
+        with vow.ContextExecutor() as threads:
+            list(threads.map(lambda account: post(http, url, account=account), (1, 2)))
+
+    both_running, http = threading.Barrier(2), new_client(hosts=["127.0.0.1"])
+    with Site(web_servers, "fastapi", bank.client) as site:
+        url = site(view)
+        with pytest.raises(vow.Misuse, match="VOW-5060"):
+            bank.client.run(credit_both)
+        assert bank.balances() == [100, 100]
+
+        bank.client.run(credit_both, calls="separate")
+        assert bank.balances() == [100, 110]
+
+
+def test_concurrent_tasks_make_their_shared_calls_in_sequence(bank, url):
+    @bank.client.transactional(calls="shared")
+    async def credit_thrice():
+        async with httpx.AsyncClient(transport=TRANSPORTS[httpx].AsyncTransport(["127.0.0.1"])) as http:
+            await asyncio.gather(*(post(http, url, account=1) for _ in range(3)))
+
+    asyncio.run(credit_thrice())
+    assert bank.balances() == [100, 130]
+
+
+def test_returned_error_response_rolls_back(bank):
+    @bank.client.transactional
+    def pay(status):
+        bank.transfer(10)
+        return flask.Response(status=status)
+
+    assert [pay(status).status_code for status in (402, 303)] == [402, 303]
+    assert bank.balances() == [90, 110]
+
+    with pytest.raises(vow.Misuse, match="402"):
+        bank.client.run(lambda _: pay(402).status_code)
+    assert bank.balances() == [90, 110]
 
 
 def test_only_vows_executor_passes_on_the_transaction(bank, url):
     http = http_client(mode="mandatory")
-    with bank.client.transaction():
+    with bank.client.transaction(calls="shared"):
         with ThreadPoolExecutor() as threads, pytest.raises(vow.Misuse, match="ContextExecutor"):
             threads.submit(post, http, url, account=1).result()
         with vow.ContextExecutor() as threads:
@@ -147,7 +183,7 @@ def test_after_commit_runs_once_outside_the_transaction(bank, caplog):
     async def notify():
         seen.append(await asyncio.to_thread(bank.balances))
 
-    @bank.client.transactional
+    @bank.client.transactional(max_attempts=2)
     async def transfer():
         attempts.append(None)
         await asyncio.to_thread(bank.transfer, 10)

@@ -78,13 +78,12 @@ def test_calls_share_the_branch_of_an_asynchronous_engine(bank, app, web_servers
             await session.commit()
 
     @app.post("/")
-    @vow.route(share=True)
     async def withdraw(amount: int, session: Annotated[AsyncSession, Depends(get_session)]):
         balance = await session.scalar(text(f"update account set balance = balance - {amount} returning balance"))
         return Response(status_code=402 if balance < 0 else 200)
 
     url = web_servers.asgi(app)
-    with http_client() as http, bank.client.transaction(), vow.expect(402):
+    with http_client() as http, bank.client.transaction(calls="shared"), vow.expect(402):
         statuses = [http.post(url, params={"amount": amount}).status_code for amount in (80, 80, 15)]
     assert statuses == [200, 402, 200]
     assert bank.server.query(name, "select balance from account where id = 1 for update") == ["5"]
@@ -157,18 +156,16 @@ def test_connection_of_an_earlier_shared_call_cannot_write(bank, app):
     connections = []
 
     @app.post("/")
-    @vow.route(share=True)
     def credit():
         connections.append(bank.west.connection())
-        if len(connections) == 1:
-            raise HTTPException(404)
+        if len(connections) == 2:
+            with pytest.raises(vow.Misuse, match="VOW-5005"):
+                connections[0].execute("update account set balance = 0")
+        bank.add(bank.west, 5)
 
-        with pytest.raises(vow.Misuse, match="VOW-5005"):
-            connections[0].execute("update account set balance = 0")
-        bank.add(bank.west, 10)
-
-    with bank.client.transaction() as transaction, vow.expect(404):
-        for call in (transaction.call(), transaction.call()):
+    with bank.client.transaction(calls="shared") as transaction:
+        for _ in range(2):
+            call = transaction.call()
             response = post(app, call.headers)
             call.complete(response.headers, response.status_code)
     assert bank.balances() == [100, 110]

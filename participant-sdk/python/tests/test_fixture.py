@@ -86,7 +86,7 @@ def test_check_finds_an_incomplete_cancel(cluster, client, database):
         client.run(lambda _: credit(None) and None)
 
 
-def test_only_a_transaction_that_may_be_retried_runs_twice(cluster, bank):
+def test_check_runs_a_function_twice_unless_it_forbids_that(cluster, bank):
     client, attempts = bank.client, []
 
     def transfer(_=None):

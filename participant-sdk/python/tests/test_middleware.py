@@ -98,7 +98,7 @@ def test_lock_timeout_is_retried_although_the_handler_catches_it(bank, site, htt
     url = site(view, vow.route("required", max_attempts=3))
     with psycopg.connect(bank.server.url("postgres")) as blocker:
         blocker.execute(f"select from {bank.west.name}.account for update")
-        post = bank.client.transactional(http.post, mode="supports" if begins else "required")
+        post = bank.client.transactional(http.post, mode="supports" if begins else "required", max_attempts=2)
         assert post(url, content="order").status_code == 200
     assert (bodies, bank.balances()) == ([b"order"] * 2, [100, 110])
 

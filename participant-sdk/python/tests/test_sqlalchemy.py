@@ -319,7 +319,7 @@ def test_dead_connections_are_replaced_or_retried(shop):
         shop.add(2, 10)
 
     shop.call(kill)
-    shop.run(credit)
+    shop.run(credit, max_attempts=3)
     assert (len(attempts), shop.balances()) == (2, [110, 110])
 
 
@@ -398,7 +398,7 @@ def test_retry_does_not_see_the_objects_of_the_failed_attempt(shop):
             if failures:
                 raise failures.pop()
 
-        shop.run(work)
+        shop.run(work, max_attempts=2)
 
     retry(lambda: setattr(old, "balance", old.balance + 10))
     retry(lambda: session.add(Account(id=4, balance=4)))
@@ -489,10 +489,10 @@ def test_calls_share_a_branch_and_an_expected_error_reverts_only_its_own(shop):
         start_response(environ["PATH_INFO"][1:] + " Status", [])
         return []
 
-    middleware = wsgi.VowMiddleware(service, shop.client, trusted=lambda _: True, share=True)
+    middleware = wsgi.VowMiddleware(service, shop.client, trusted=lambda _: True)
     http = httpx.Client(transport=Transport(["service"], factory=lambda: httpx.WSGITransport(middleware)))
     assert shop.database
-    with shop.client.transaction(), vow.expect(404):
+    with shop.client.transaction(calls="shared"), vow.expect(404):
         for status in (404, 200, 404, 200):
             http.post(f"http://service/{status}")
     assert shop.balances() == [120, 100]

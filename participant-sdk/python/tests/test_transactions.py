@@ -20,7 +20,7 @@ from vow._http import _read_reply
 def test_deadlock_across_databases_is_retried(bank):
     both_locked, attempts = threading.Barrier(2), []
 
-    @bank.client.transactional
+    @bank.client.transactional(max_attempts=12)
     def move(source, target, amount):
         attempts.append(amount)
         bank.add(source, -amount)

@@ -39,6 +39,12 @@ def http_client(hosts=("127.0.0.1",), library=httpx, **options):
     return library.Client(transport=transport, headers=TOKEN, timeout=60)
 
 
+def configure_django():
+    if not settings.configured:
+        settings.configure()
+        django.setup()
+
+
 class AsyncClient:
     """Sends each request from a new event loop."""
 
@@ -64,6 +70,7 @@ class Servers:
 
     def __init__(self):
         self._wsgi = make_server("127.0.0.1", 0, None, _WsgiServer)
+        self.wsgi_url = f"http://127.0.0.1:{self._wsgi.server_port}/"
         self._asgi_app = None
         self._asgi_port = free_port()
         config = uvicorn.Config(self._call, port=self._asgi_port, interface="asgi3", lifespan="off", log_config=None)
@@ -82,7 +89,7 @@ class Servers:
 
     def wsgi(self, app):
         self._wsgi.set_app(app)
-        return f"http://127.0.0.1:{self._wsgi.server_port}/"
+        return self.wsgi_url
 
     def close(self):
         self._uvicorn.should_exit = True
@@ -135,10 +142,7 @@ class Site(contextlib.ExitStack):
             status, content, headers = respond(request.read())
             return StreamingHttpResponse(content, status=status, headers=headers)
 
-        if not settings.configured:
-            settings.configure()
-            django.setup()
-
+        configure_django()
         urls = types.ModuleType("urls")
         urls.urlpatterns = [path("", decorate(endpoint))]
         config = {name.upper(): value for name, value in options.items()}

@@ -10,7 +10,7 @@ import vow.httpx
 
 _transport = vow.httpx.Transport(
     hosts=[urlsplit(url).netloc for url in settings.PEERS.values()],
-    sticky_hosts=[urlsplit(url).netloc for url in settings.STICKY_PEERS.values()],
+    shared_hosts=[urlsplit(url).netloc for url in settings.STICKY_PEERS.values()],
 )
 _http = httpx.Client(transport=_transport, headers={"Authorization": settings.AUTHORIZATION}, timeout=10)
 

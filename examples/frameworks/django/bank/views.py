@@ -50,7 +50,7 @@ def deposit(request):
     return JsonResponse({}, status=201)
 
 
-@vow.route("mandatory", share=True)
+@vow.route("mandatory")
 @require_POST
 def open_account(request):
     credit = json.loads(request.body)
@@ -59,7 +59,7 @@ def open_account(request):
     return JsonResponse({}, status=201)
 
 
-@vow.route("mandatory", share=True)
+@vow.route("mandatory")
 @require_GET
 def get_account(request, account_id):
     account = get_object_or_404(Account, id=account_id)

@@ -19,6 +19,7 @@ class Code:
     """The codes of the errors that this SDK raises, by the names of their entries in the catalog."""
 
     OUTCOME_UNKNOWN = "VOW-2008"
+    ENLISTMENT_MISMATCH = "VOW-2109"
     NO_COORDINATOR = "VOW-5001"
     STOPPED = "VOW-5002"
     USED_AFTER_FORK = "VOW-5003"
@@ -47,7 +48,7 @@ class Code:
     LOCK_DEADLOCK = "VOW-5042"
     LOCK_LOST = "VOW-5043"
     ACCESS_DENIED = "VOW-5046"
-    TRANSACTION_DEADLOCKS_WITH_ITSELF = "VOW-5060"
+    RESOURCE_USED_TWICE = "VOW-5060"
     MODE_NOT_SUPPORTED_BY_THIS_SDK = "VOW-5061"
     UNTRUSTED_CALLER = "VOW-5063"
     HOST_DOES_NOT_TAKE_PART = "VOW-5064"
@@ -97,6 +98,9 @@ ERRORS = {
     "in_doubt": Template("VOW-2008", "OutcomeUnknown", "unknown", False,
         "the outcome of '{}' is unknown: timed out waiting for the coordinator ({})",
         "do not retry; call Client.wait_for_outcome() to get the outcome once a coordinator is reachable"),
+    "shared_branch_unreachable": Template("VOW-2109", "RolledBack", "rolled_back", True,
+        "cannot reach the shared branch on {}: {}",
+        "the transaction can be retried; if this is frequent, let the service's instances reach each other, or see `vow explain VOW-2109`"),
     "no_coordinator": Template("VOW-5001", "Unavailable", "rolled_back", True,
         "cannot run '{}': timed out waiting for the cluster's leader ({})",
         "check that the cluster is running (`vow cluster status`) and that Client(endpoints=...) or VOW_ENDPOINTS lists its members"),
@@ -122,8 +126,11 @@ ERRORS = {
         "a registered transaction cannot start a saga or perform a saga step",
         "start the saga after the commit, or use a transaction without the option `registered`"),
     "registered_share": Template("VOW-5004", "Misuse", "rolled_back", False,
-        "cannot serve '{}' with shared branches: a registered transaction has no prepare phase",
-        "serve the requests of registered transactions on a route without share=True"),
+        "cannot use the call mode `shared` for {}: a registered transaction has no prepare phase",
+        "do the work in one call, or use the call mode `separate` if the calls use different rows"),
+    "sharing_unsupported": Template("VOW-5004", "Misuse", "rolled_back", False,
+        "cannot use the call mode `shared`: {} is of a release before 0.3.0",
+        "upgrade it; until then, do the work in one call, or use the call mode `separate` if the calls use different rows"),
     "seata_needs_registered": Template("VOW-5004", "Misuse", "rolled_back", False,
         "cannot call {}: a Seata service can join only a registered transaction",
         "begin the transaction with the option `registered`, which is registered=True in this SDK"),
@@ -133,6 +140,12 @@ ERRORS = {
     "transaction_finished": Template("VOW-5005", "Misuse", "rolled_back", False,
         "cannot use {}: the transaction is already committing or finished",
         "do all work inside the function passed to run(), and do not keep the tx after it returns"),
+    "late_work": Template("VOW-5005", "Misuse", "rolled_back", False,
+        "cannot use {}: the work has outlived its transaction",
+        "finish the work before the function or handler returns, move it to vow.after_commit(), or set Client(defer_late_work=True), so that it waits for the commit"),
+    "late_work_not_committed": Template("VOW-5005", "RolledBack", "rolled_back", False,
+        "cannot use {}: the work has waited for '{}', which is not known to have committed",
+        "to run the work whatever the outcome, start it with vow.without_transaction()"),
     "deadline_passed": Template("VOW-5006", "RolledBack", "rolled_back", True,
         "the branch on {} cannot {}: the transaction's deadline has passed",
         "raise the transaction's timeout, or shorten the transaction"),
@@ -201,7 +214,7 @@ ERRORS = {
         "any work that it did is rolled back; check that the service is running and reachable"),
     "transient": Template("VOW-5023", "RolledBack", "rolled_back", True,
         "'{}' failed with a transient error: {}",
-        ""),
+        "a transaction that ends with this error can be retried; max_attempts does that automatically"),
     "row_held": Template("VOW-5023", "RolledBack", "rolled_back", True,
         "cannot lock {} in {}: {}",
         "if this is frequent, find the transaction that holds the row"),
@@ -244,9 +257,15 @@ ERRORS = {
     "access_denied": Template("VOW-5046", "Misuse", "rolled_back", False,
         "the coordinator denied access for '{}': {}",
         "fix the client's credentials or its grant"),
+    "repeated_use": Template("VOW-5060", "Misuse", "rolled_back", False,
+        "cannot use {} again: the transaction has written or locked it in a branch that other calls cannot see",
+        "give the caller's transaction the call mode `shared` (calls=\"shared\" in this SDK), so that its calls continue one branch, or `separate` if they use different rows"),
+    "unshared_use": Template("VOW-5060", "Misuse", "rolled_back", False,
+        "cannot use {} in two branches of one transaction: one has written or locked it, and they cannot be shared",
+        "a callback cannot share its caller's branch, and a service can decline to share; do the work in one place, or use the call mode `separate` if the branches use different rows"),
     "self_deadlock": Template("VOW-5060", "Misuse", "rolled_back", False,
         "the transaction deadlocks with itself in {}: it waits for a lock that one of its earlier calls holds",
-        "serve both calls in one process with share=True, or do the work in one call"),
+        "use the call mode `shared` instead of `separate`, or do the work in one call"),
     "xa_unsupported": Template("VOW-5061", "Misuse", "rolled_back", False,
         "cannot enlist {}: this SDK does not support xa on {}",
         "use tcc or saga steps on this database, or the C++ SDK"),
@@ -287,7 +306,7 @@ ERRORS = {
         "cannot serve '{}': an earlier request of this registered transaction had the same vow-context",
         "make a Seata service forward only TX_XID, and not vow-context; disable retries in proxies and service meshes"),
     "rollback_unfinished": Template("VOW-5074", "RolledBack", "rolled_back", False,
-        "'{}' was not retried, because its rollback has not finished; the attempt failed with: {}",
+        "'{}' cannot be retried yet, because its rollback has not finished; the attempt failed with: {}",
         "find the unfinished branch with `vow tx show`; its writes may stay visible until Vow has rolled it back"),
     "committed_by_other": Template("VOW-5075", "OutcomeUnknown", "unknown", False,
         "'{}' failed, but another client has committed a part of its work; the failure was: {}",

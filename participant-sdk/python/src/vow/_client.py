@@ -18,28 +18,39 @@ from ._errors import Error, Outcome, fail, misuse, verdict_error
 from ._http import parse_endpoints
 from ._locks import Lock
 from ._names import Xid
+from ._runtime.holders import Instance
 from ._runtime.registry import Registry
 from ._runtime.runtime import Runtime
 from ._sagas import AsyncSaga, Saga, SagaStatus
 from ._session import Settings
 from ._snapshot.reader import Reader
 from ._snapshot.scope import SnapshotScope
-from ._steps import Step, finished
+from ._steps import Step
 from ._threads import EventLoop, Lazy, log, new_lock
 from ._transaction.attempt import CURRENT
-from ._transaction.context import essential, in_transaction, reject_in_local, watch_release
+from ._transaction.context import (
+    defer_late_task,
+    defer_late_work,
+    essential,
+    in_transaction,
+    reject_in_local,
+    watch_release,
+)
 from ._transaction.dependencies import guard_dependencies
 from ._transaction.initiator import Initiator
 from ._transaction.interface import Options, Transaction
 from ._transaction.scope import (
     Attempts,
+    ErrorResponse,
     Mode,
     Scope,
     check_mode,
     mark_wrapped,
+    parse_request,
     runs_in_transaction,
     serve,
     single_attempt,
+    successful,
 )
 
 if TYPE_CHECKING:
@@ -63,7 +74,8 @@ class Client:
     The first seven arguments default to VOW_ENDPOINTS, VOW_TOKEN, VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE,
     VOW_CLUSTER_ID and VOW_PROCESS. Durations are seconds. `step_threads` limits the concurrent saga steps of each
     resource. Once the client has had no session for `coordinator_timeout`, new work that needs the coordinator raises
-    Unavailable without waiting. The constructor neither connects nor starts a thread; see start().
+    Unavailable without waiting. With `defer_late_work`, a task or thread that outlives its transaction waits for the
+    commit, and then runs without it. The constructor neither connects nor starts a thread; see start().
 
     Example::
 
@@ -86,6 +98,7 @@ class Client:
         recovery_age: float = 3,
         lease_ttl: float = 10,
         step_threads: int = 8,
+        defer_late_work: bool = False,
     ) -> None:
         if step_threads < 1:
             raise misuse(f"step_threads is {step_threads}", "use at least 1; without start(), a process runs no steps")
@@ -126,6 +139,7 @@ class Client:
             recovery_age=recovery_age,
             lease_ttl=lease_ttl,
             step_threads=step_threads,
+            defer_late_work=defer_late_work,
         )
 
         # Unusable files must fail now, and not in the background.
@@ -207,7 +221,10 @@ class Client:
         return single_attempt(self._runtime, name, options)
 
     def run(self, function: Callable[[Transaction], T], name: str | None = None, **options: Unpack[Options]) -> T:
-        """Calls the function in a transaction, commits, and returns its result. Retries after transient failures.
+        """Calls the function in a transaction, commits, and returns its result.
+
+        The function runs once, unless `max_attempts` allows more. If it returns a response of Starlette, Flask or
+        Django with a status of 400 or more, the transaction rolls back.
 
         Example::
 
@@ -223,7 +240,9 @@ class Client:
             while True:
                 try:
                     with attempts.next() as transaction:
-                        return finished(function(transaction))
+                        return successful(function(transaction))
+                except ErrorResponse as failure:
+                    return cast(T, failure.response)
                 except Error as error:
                     time.sleep(attempts.delay(error))
 
@@ -261,6 +280,7 @@ class Client:
             return self.run(lambda _: function(*args, **kwargs), title, **options)
 
         async def call_async(*args: object, **kwargs: object) -> object:
+            await defer_late_task(f"'{title}'")
             if not runs_in_transaction(title, mode):
                 return await function(*args, **kwargs)
 
@@ -268,7 +288,9 @@ class Client:
                 while True:
                     try:
                         async with attempts.next():
-                            return finished(await function(*args, **kwargs))
+                            return successful(await function(*args, **kwargs))
+                    except ErrorResponse as failure:
+                        return failure.response
                     except Error as error:
                         await asyncio.sleep(attempts.delay(error))
 
@@ -277,8 +299,10 @@ class Client:
             mark_wrapped(function)
         return wrapper
 
-    def serve(self, name: str, headers: Mapping[str, str], *, share: bool = False) -> Scope:
+    def serve(self, name: str, headers: Mapping[str, str], *, share: bool | None = None) -> Scope:
         """Returns a context manager that joins a caller's transaction. Respond with `response_headers` after it.
+
+        `share` is as for vow.route(). Unlike the middleware, this method forwards no request to another instance.
 
         Example::
 
@@ -286,7 +310,9 @@ class Client:
                 orders.connection().execute("update account set balance = balance - 30 where id = 1")
             response_headers = transaction.response_headers
         """
-        return serve(self._runtime, name, headers, share)
+        headers = {key.lower(): value for key, value in headers.items()}
+        request = parse_request(name, headers, share, Instance(service="", url=""))
+        return serve(self._runtime, name, request, headers.get("traceparent"))
 
     def snapshot(
         self, *readers: Reader[Any], timeout: float = 30, pause_limit: float = 0.5, allow_unknown: bool = False
@@ -392,6 +418,7 @@ class Client:
             saga_id = client.start_saga("book-trip", {"city": "Oslo"}, key="trip-17")
         """
         reject_in_local("a saga")
+        defer_late_work("start_saga()")
         attempt = CURRENT.get()
         if attempt is None:
             return _sagas.start(self._runtime.coordinator, _sagas.new_saga(saga, input, labels, timeout), key)

@@ -90,7 +90,7 @@ class Failures:
     def __init__(self) -> None:
         self.first: BaseException | None = None
         self.obstacles: list[Error] = []  # only a commit raises these, so they never replace another error
-        self.effects = 0  # the number of sagas and callbacks that wait for the commit
+        self.effects = 0  # the number of sagas, callbacks and writing calls, which no savepoint can revert
 
     def add(self, error: BaseException) -> None:
         self.first = self.first or error
@@ -98,14 +98,14 @@ class Failures:
     def watch_rollback(self) -> Callable[[], None]:
         """Returns the function to call if the session or savepoint that begins now is rolled back.
 
-        It prevents the commit after a new saga or callback. Dropping that would be wrong if it is another task's.
+        It prevents the commit after a new effect. Dropping that would be wrong if it is another task's.
         """
         effects = self.effects
 
         def on_rollback() -> None:
             if self.effects > effects:
-                message = "a database session or savepoint has rolled back around start_saga() or after_commit()"
-                remedy = "call them after the session or savepoint has committed, or let its error end the transaction"
+                message = "a session or savepoint has rolled back around a call, start_saga() or after_commit()"
+                remedy = "make them after the session or savepoint has committed, or let its error end the transaction"
                 self.obstacles.append(misuse(message, remedy))
 
         return on_rollback

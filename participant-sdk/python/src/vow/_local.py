@@ -17,7 +17,7 @@ from ._resource.work import LOCAL
 from ._sagas import reject_in_saga
 from ._threads import EventLoop, outlast_cancellation
 from ._transaction.attempt import CURRENT
-from ._transaction.context import reject_in_snapshot
+from ._transaction.context import defer_late_work, reject_in_snapshot
 
 ToThread = Callable[[Callable[[], C]], Awaitable[C]]
 
@@ -74,7 +74,9 @@ class LocalScope(Generic[C]):
 def _local_transaction(resource: Resource[C]) -> Iterator[C]:
     reject_in_snapshot("a local transaction")
     reject_in_saga("a local transaction")
+    defer_late_work("a local transaction")
     if attempt := CURRENT.get():
+        attempt.check_active("a local transaction")
         remedy = "remove local() to join the transaction, or commit separately in vow.without_transaction()"
         attempt.reject(misuse(f"cannot begin a local transaction of {resource.name} in a transaction", remedy))
 

@@ -45,6 +45,7 @@ class Settings:
     recovery_age: float
     lease_ttl: float
     step_threads: int
+    defer_late_work: bool = False
 
     def load_tls(self) -> ssl.SSLContext | None:
         if not self.use_tls:

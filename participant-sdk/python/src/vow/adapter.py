@@ -33,7 +33,7 @@ from ._snapshot.reader import Names, Reader, Reading, Retry
 from ._snapshot.scope import SNAPSHOT, Snapshot
 from ._threads import EventLoop, resolve, spawn
 from ._transaction.attempt import CURRENT
-from ._transaction.context import current_attempt, essential, in_transaction, prevent_commit
+from ._transaction.context import current_attempt, defer_late_work, essential, in_transaction, prevent_commit
 from ._transaction.enlistment import current_work, find_work, require_transaction
 from ._transaction.hooks import Watcher
 
@@ -51,6 +51,7 @@ __all__ = [
     "SnapshotSession",
     "Watcher",
     "current_snapshot",
+    "defer_late_work",
     "essential",
     "in_transaction",
     "reject",
@@ -62,6 +63,8 @@ __all__ = [
 T = TypeVar("T")
 W = TypeVar("W", bound=Watcher)
 _STATEMENT_METHODS = {"callproc", "copy", "copy_expert", "copy_from", "copy_to", "stream"}
+# The attributes of a connection through which the application can run a statement without a cursor.
+_UNSEEN_STATEMENTS = {"query", "send_query", "pgconn", "driver_connection", "_connection", "run_async"}
 _own_loop = EventLoop()  # of the SDK's asynchronous connections, so that phase two does not depend on the application
 
 
@@ -121,7 +124,7 @@ def watcher(kind: type[W]) -> W | None:
 def watch_rollback() -> Callable[[], None] | None:
     """Returns the function to call if the library rolls back the changes that begin now, or None outside a transaction.
 
-    It prevents the commit if a saga or a callback was registered in between. A Session does that for its statements.
+    It prevents the commit after a saga, a callback or a writing call in between, as a Session does.
     """
     transaction = CURRENT.get() or next(reversed(LOCAL.get()), None)
     return transaction.failures.watch_rollback() if transaction else None
@@ -224,6 +227,8 @@ class Session:
         self._on_rollback: Callable[[], None] | None = None  # set while the session has uncommitted changes
 
     def __getattr__(self, name: str) -> Any:
+        if name in _UNSEEN_STATEMENTS:
+            self._work.reads.add_write()
         return getattr(self.dbapi_connection, name)
 
     @property

@@ -5,11 +5,11 @@ from __future__ import annotations
 from http import HTTPStatus
 
 from ._errors import Error
-from ._propagation.headers import asgi_has_context, asgi_headers
+from ._propagation.headers import asgi_has_context, asgi_headers, without_compression
 from ._propagation.lifespan import Application, Message, Receive, Send, serve_lifespan
 from ._propagation.middleware import Exchange, Middleware, Response
 from ._propagation.routes import Request
-from ._propagation.starlette import RouteTable, Task, deferring_background_tasks
+from ._propagation.starlette import RouteTable, Task, deferring_background_tasks, watch_endpoints
 from ._transaction.context import current_attempt, forget_ended_attempt
 from ._transaction.participant import Participant
 
@@ -47,7 +47,9 @@ class VowMiddleware(Middleware[Application]):
         if not self._service.needs_exchange(has_context, route):
             return await self.app(scope, receive, send)
 
-        exchange = Exchange(self._service, _request(scope), route)
+        watch_endpoints()
+        without_compression(scope)
+        exchange = Exchange(self._service, _request(scope), route, scope)
         return await _Handler(self.app, exchange, scope, receive).serve(send)
 
 
@@ -64,26 +66,26 @@ class _Handler:
 
     async def serve(self, send: Send) -> None:
         try:
-            if self._exchange.may_retry:
-                await self._read_body()
+            self._exchange.admit()
+            body = await self._read_body() if self._exchange.needs_body else b""
         except Error as error:
             response = self._exchange.failure(error)
         else:
-            response = await self._exchange.run_async(self._attempt)
+            response = await self._exchange.run_async(self._attempt, body)
 
-        # An error of the SDK has no messages of the application.
+        # An error of the SDK or a forwarded response has no messages of the application.
         messages: list[Message] = response.native or [
             {"type": "http.response.start", "status": int(response.status)},
             {"type": "http.response.body", "body": b"".join(response.chunks)},
         ]
-        headers = [(name.encode("latin-1"), value.encode("latin-1")) for name, value in response.headers]
+        headers = [(name.lower().encode("latin-1"), value.encode("latin-1")) for name, value in response.headers]
         messages[0] = {**messages[0], "headers": headers}
         for message in messages:
             await send(message)
 
         await _run_all(self._committed_tasks)
 
-    async def _read_body(self) -> None:
+    async def _read_body(self) -> bytes:
         body = self._exchange.new_body()
         message: Message = {"more_body": True}
         while message.get("more_body"):
@@ -91,7 +93,9 @@ class _Handler:
             body.append(message.get("body", b""))
 
         # Keep one message, because a client can make each of them as small as a byte.
-        self._received = [{**message, "body": b"".join(body.chunks)}]
+        content = b"".join(body.chunks)
+        self._received = [{**message, "body": content}]
+        return content
 
     async def _attempt(self) -> Response:
         """Runs the application to its end, and returns its response."""
@@ -112,7 +116,7 @@ class _Handler:
                 sent.append(message)
 
         # The router changes the scope, so a retry needs the original. Outer middleware may want to see the changes.
-        scope = dict(self._scope) if self._exchange.may_retry else self._scope
+        scope = dict(self._scope) if self._exchange.needs_body else self._scope
         with deferring_background_tasks() as tasks:
             await self._app(scope, receive, send)
         if tasks:

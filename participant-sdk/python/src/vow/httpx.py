@@ -14,9 +14,9 @@ class _Stream(LimitedStream, httpx.SyncByteStream):
 class Transport(BaseTransport[httpx.BaseTransport], httpx.BaseTransport):
     """Passes the current transaction to the listed hosts, and rejects requests to other hosts in it.
 
-    In a transaction, a status other than 2xx raises vow.ServiceError, unless vow.expect() lists it. Outside one, the
-    transport changes nothing, or fails in the mode "mandatory". All calls of a transaction to a sticky host use one
-    connection. `seata_hosts` run Seata's client, and need a registered transaction.
+    In a transaction, a failed request raises vow.ServiceError, unless vow.expect() lists its status. Outside one, the
+    transport changes nothing, or fails in the mode "mandatory". `shared_hosts` and `separate_hosts` have that call mode
+    in every transaction. `seata_hosts` run Seata's client, and need a registered transaction.
 
     `factory` creates the transports that send the requests, for example with TLS settings. They must not repeat a
     request that they have sent, because a registered transaction could commit both executions.

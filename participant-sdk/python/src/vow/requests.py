@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import copy
-import threading
 from collections.abc import Iterable, Iterator
 from typing import Any
 
 import requests
 from requests.adapters import BaseAdapter, HTTPAdapter, Retry
 
-from ._propagation.outgoing import Caller, Outgoing, StickyPools, TransportMode
-from ._threads import new_lock
+from ._propagation.outgoing import Caller, DedicatedPools, Outgoing, TransportMode
 
 __all__ = ["Session"]
 
@@ -19,10 +17,10 @@ __all__ = ["Session"]
 class Session(requests.Session):
     """Passes the current transaction to the listed hosts, and rejects requests to other hosts in it.
 
-    In a transaction, a status other than 2xx raises vow.ServiceError, unless vow.expect() lists it. Outside one, the
-    session changes nothing, or fails in the mode "mandatory". All calls of a transaction to a sticky host use one
-    connection, of a copy of the mounted adapter. `seata_hosts` run Seata's client, and need a registered transaction,
-    in which an adapter's `max_retries` does not apply.
+    In a transaction, a failed request raises vow.ServiceError, unless vow.expect() lists its status. Outside one, the
+    session changes nothing, or fails in the mode "mandatory". `shared_hosts` and `separate_hosts` have that call mode
+    in every transaction. `seata_hosts` run Seata's client, and need a registered transaction, in which an adapter's
+    `max_retries` does not apply.
 
     Example::
 
@@ -35,53 +33,55 @@ class Session(requests.Session):
         self,
         hosts: Iterable[str] = (),
         *,
-        sticky_hosts: Iterable[str] = (),
+        shared_hosts: Iterable[str] = (),
+        separate_hosts: Iterable[str] = (),
         seata_hosts: Iterable[str] = (),
         mode: TransportMode = "supports",
     ) -> None:
         super().__init__()
-        self._caller = Caller(hosts, sticky_hosts, seata_hosts, mode)
-        self._sticky = StickyPools[BaseAdapter, threading.Lock](new_lock)
+        self._caller = Caller(hosts, shared_hosts, separate_hosts, seata_hosts, mode)
+        self._dedicated = DedicatedPools[BaseAdapter]()
 
     def get_adapter(self, url: str) -> BaseAdapter:
         # Wrap the adapter here, so that one that the application mounts cannot bypass the transaction.
-        return _Adapter(super().get_adapter(url), self._caller, self._sticky)
+        return _Adapter(super().get_adapter(url), self._caller, self._dedicated)
 
     def close(self) -> None:
         super().close()
-        for adapter in self._sticky.take_idle():
+        for adapter in self._dedicated.take_idle():
             adapter.close()
 
 
 class _Adapter(BaseAdapter):
-    def __init__(self, adapter: BaseAdapter, caller: Caller, sticky: StickyPools[BaseAdapter, threading.Lock]) -> None:
+    def __init__(self, adapter: BaseAdapter, caller: Caller, dedicated: DedicatedPools[BaseAdapter]) -> None:
         self._adapter = adapter
         self._caller = caller
-        self._sticky = sticky
+        self._dedicated = dedicated
 
     def send(self, request: requests.PreparedRequest, *args: Any, **options: Any) -> requests.Response:
         outgoing = self._caller.begin(request.method or "", request.url)
         if outgoing is None:
             return self._adapter.send(request, *args, **options)
 
-        request = request.copy()
-        request.headers.update(outgoing.headers(request.headers))
-        options["timeout"] = _limit(options.get("timeout"), outgoing)
-
         # A copy of an HTTPAdapter has the same settings, and new connections.
-        adapter, lock = self._sticky.select(outgoing, self._adapter, lambda: copy.copy(self._adapter))
+        adapter = self._dedicated.select(outgoing, self._adapter, lambda: copy.copy(self._adapter))
 
         # A registered transaction could commit both executions of a repeated request.
         if outgoing.attempt.is_registered and isinstance(adapter, HTTPAdapter):
             adapter = _without_retries(adapter)
 
-        with lock, outgoing.sending(requests.RequestException):
-            response = adapter.send(request, **options)
-            _limit_body(response.raw, outgoing)
-            with response:
-                body = response.content
+        request = request.copy()
+        with outgoing.thread_turn():
+            outgoing.begin(request.headers)
+            options["timeout"] = _limit(options.get("timeout"), outgoing)
 
-        outgoing.complete(response.status_code, response.headers, body)
+            with outgoing.sending(requests.RequestException):
+                response = adapter.send(request, **options)
+                _limit_body(response.raw, outgoing)
+                with response:
+                    body = response.content
+
+            outgoing.complete(response.status_code, response.headers, body)
         return response
 
     def close(self) -> None:

@@ -35,6 +35,7 @@ from .adapter import (
     Snapshot,
     SnapshotSession,
     current_snapshot,
+    defer_late_work,
     essential,
     in_transaction,
     reject,
@@ -492,6 +493,7 @@ class _Interceptor:
         recreate = pool.recreate
 
         def connect_or_join() -> PoolProxiedConnection:
+            defer_late_work("a new connection", util.await_only if self._dialect.is_async else None)
             if self._joined or self._reading:
                 return self._join()
 

@@ -7,10 +7,12 @@ import io
 import math
 from collections.abc import Callable, Iterable
 from http import HTTPStatus
+from http.client import responses as phrases
 from typing import Any
 
 from ._errors import Error
-from ._propagation.headers import wsgi_has_context
+from ._propagation.failures import watch_exception_handler
+from ._propagation.headers import without_compression, wsgi_has_context
 from ._propagation.middleware import Exchange, Middleware, Response
 from ._propagation.routes import Request, Route, declared_route, find_in_wrapped, is_any_declared, lacks_wrapper
 
@@ -38,8 +40,13 @@ class VowMiddleware(Middleware[Application]):
         if not self._service.needs_exchange(wsgi_has_context(environ), route):
             return self.app(environ, start_response)
 
-        response = self._respond(Exchange(self._service, _request(environ), route), environ)
-        start_response(response.native or f"{response.status} {HTTPStatus(response.status).phrase}", response.headers)
+        if flask := find_in_wrapped(self.app, "handle_user_exception"):
+            watch_exception_handler(flask, "handle_user_exception")
+        without_compression(environ)
+
+        response = self._respond(Exchange(self._service, _request(environ), route, environ), environ)
+        status = response.native or f"{response.status} {phrases.get(response.status, 'Unknown')}"
+        start_response(status, response.headers)
         return response.chunks
 
     @functools.cached_property
@@ -62,15 +69,18 @@ class VowMiddleware(Middleware[Application]):
         return declared_route(flask.view_functions.get(endpoint), environ["REQUEST_METHOD"])
 
     def _respond(self, exchange: Exchange, environ: Environ) -> Response:
-        if not exchange.may_retry:
-            return exchange.run(lambda: self._buffer(exchange, environ))
-
-        # Each attempt needs its own copy of the request, because the application consumes and changes it.
         try:
-            body = _read_body(exchange, environ)
+            exchange.admit()
+            body = _read_body(exchange, environ) if exchange.needs_body else b""
         except Error as error:
             return exchange.failure(error)
-        return exchange.run(lambda: self._buffer(exchange, {**environ, "wsgi.input": io.BytesIO(body)}))
+
+        # Each attempt needs its own copy of a buffered request, because the application consumes and changes it.
+        def attempt() -> Response:
+            copy = {**environ, "wsgi.input": io.BytesIO(body)} if exchange.needs_body else environ
+            return self._buffer(exchange, copy)
+
+        return exchange.run(attempt, body)
 
     def _buffer(self, exchange: Exchange, environ: Environ) -> Response:
         """Runs the application to its end, and returns its response."""

@@ -151,7 +151,7 @@ class BackendTest(TransactionTestCase):
                 self.assertEqual(post(f"/respond/{status}").status_code, status)
 
             # The second call updates the same row, which works only in a shared branch.
-            with client.transaction() as caller, vow.expect(404):
+            with client.transaction(calls="shared") as caller, vow.expect(404):
                 for status in (200, 404, 200):
                     call = caller.call()
                     response = post(f"/respond/{status}", headers=call.headers)

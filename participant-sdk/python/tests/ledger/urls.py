@@ -12,7 +12,7 @@ def credit(request):
     return HttpResponse()
 
 
-@vow.route("required", share=True)
+@vow.route("required")
 def respond(request, status):
     credit(request)
     return HttpResponse(status=status)

@@ -368,6 +368,14 @@ class Link(ABC, Generic[C]):
     def begin(self, preparation: Preparation, time_left: float) -> None:
         raise NotImplementedError
 
+    def list_hidden_effects(self, preparation: Preparation) -> list[str]:
+        """Returns the objects through which a read can have an effect, and "" if the branch is known to have one."""
+        raise NotImplementedError
+
+    def keep_call(self, preparation: Preparation) -> None:
+        """Releases the savepoint of a request on a shared branch. Fails if the request has failed the transaction."""
+        self.send("release savepoint vow_call")
+
     def prepare(self, preparation: Preparation, table: str, key: str) -> None:
         """Inserts the marker with the key, and prepares the branch."""
         raise NotImplementedError

@@ -321,6 +321,21 @@ class MySQLLink(Link[C]):
             self._send("XA START", f"SET TRANSACTION ISOLATION LEVEL {self.options.isolation or 'READ COMMITTED'}")
         self._send("XA START", f"XA START {_xa(preparation)}")
 
+    def list_hidden_effects(self, preparation: Preparation) -> list[str]:
+        if (self.options.isolation or "READ COMMITTED").upper() != "READ COMMITTED":
+            return [""]
+
+        # The server does not tell whether a branch has written, but a read can do so only through a function or a view.
+        # The application may also have changed the level of the SDK's own connection.
+        rows = self.query(
+            "SELECT routine_name FROM information_schema.routines "
+            "WHERE routine_type = 'FUNCTION' AND routine_schema <> 'sys' "
+            "UNION ALL SELECT table_name FROM information_schema.views WHERE table_schema <> 'sys' "
+            f"UNION ALL SELECT '' FROM DUAL WHERE {self._is_owned} AND @@transaction_isolation <> 'READ-COMMITTED' "
+            "LIMIT 1000000"
+        )
+        return [name.decode(errors="replace") if isinstance(name, bytes) else name for (name,) in rows]
+
     def prepare(self, preparation: Preparation, table: str, key: str) -> None:
         sent = False
         try:

@@ -45,6 +45,17 @@ _WAITS_FOR_OWN_BRANCH = """with locks as materialized (select * from pg_catalog.
     and (w.pid = {pid} or w.pid in (
       select head.pid from locks own join locks head using (locktype, database, relation, page, tuple)
       where own.pid = {pid} and not own.granted and head.granted))"""
+_HIDDEN_EFFECTS = """select '' where pg_catalog.txid_current_if_assigned() is not null
+    or pg_catalog.current_setting('transaction_isolation') <> 'read committed'
+    or pg_catalog.current_setting('vow.nonce', true) is distinct from '{nonce}'
+    or exists (select from pg_catalog.pg_locks where pid = pg_catalog.pg_backend_pid()
+               and (locktype = 'advisory' or locktype <> 'virtualxid' and mode <> 'AccessShareLock'))
+  union all select 'pg_notify'
+  union all select proname::text from pg_catalog.pg_proc where oid >= 16384 and prosrc ~* 'notify'"""
+# The return to the savepoint keeps the constraints deferred for the next call.
+_KEEP_CALL = (
+    "savepoint vow_check; set constraints all immediate; rollback to savepoint vow_check; release savepoint vow_call"
+)
 # Connection exceptions, terminated sessions, an unknown completion, and the timeout of an idle transaction.
 _LOST = ("08", "57P", "40003", "25P03")
 _FEATURE_NOT_SUPPORTED = "0A000"
@@ -334,6 +345,17 @@ class PostgresLink(Link[C]):
         timeout_ms = max(1, math.ceil(time_left * 1000))
         idle_timeout = f"set local idle_in_transaction_session_timeout = {timeout_ms}; "
         self._start(preparation.branch, preparation.nonce, min(self.options.lock_timeout, time_left), idle_timeout)
+
+    def list_hidden_effects(self, preparation: Preparation) -> list[str]:
+        return [name for (name,) in self.query(_HIDDEN_EFFECTS.format(nonce=preparation.nonce))]
+
+    def keep_call(self, preparation: Preparation) -> None:
+        try:
+            self.send(_KEEP_CALL)
+        except self.DRIVER_ERROR as error:
+            if _state(error).startswith(("23", "P0")):  # a deferred constraint or trigger
+                raise self._prepare_error(preparation, error) from error
+            raise
 
     def prepare(self, preparation: Preparation, table: str, key: str) -> None:
         marker = f"insert into {table} values ({key}, {_NONCE}, 0)"

@@ -192,6 +192,7 @@ class Sql:
         # A write may merely lock rows, change a setting or manage a savepoint.
         writes = [statement for statement in self.statements if not _is_read(statement)]
         self.is_read = not writes
+        self.reads_or_sets_savepoints = all(_savepoint_of(tokens) or tokens[0] == "release" for tokens in writes)
         self.changes_data = any(_verb(statement) not in _KEEP_DATA for statement in writes)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, MutableMapping
 from typing import Any
 
 from .._names import SEATA_HEADERS
@@ -20,6 +20,14 @@ def carries_context(headers: Mapping[str, str]) -> bool:
     return any(headers.get(name) for name in _NAMES)
 
 
+def without_compression(scope_or_environ: MutableMapping[str, Any]) -> None:
+    """Keeps inner middleware from compressing the response, whose body may report a failure."""
+    scope_or_environ.pop("HTTP_ACCEPT_ENCODING", None)
+    if scope_or_environ.get("type") == "http":
+        headers = scope_or_environ["headers"]
+        scope_or_environ["headers"] = [(name, value) for name, value in headers if name.lower() != b"accept-encoding"]
+
+
 def asgi_has_context(scope: Mapping[str, Any]) -> bool:
     return any(value and name.lower() in _ASGI_NAMES for name, value in scope["headers"])
 
@@ -32,7 +40,7 @@ def asgi_headers(scope: Mapping[str, Any]) -> dict[str, str]:
         value = raw_value.decode("latin-1")
 
         # Join a repeated context as WSGI does, so that none is ignored.
-        if name in _NAMES and name in headers:
+        if name in (*_NAMES, "vow-calls", "vow-resources") and name in headers:
             value = ",".join(filter(None, (headers[name], value)))
         headers[name] = value
     return headers

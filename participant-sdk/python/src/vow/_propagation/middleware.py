@@ -2,22 +2,29 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
+import itertools
 import json
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
+from http.client import HTTPException
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from .._catalog import Code
 from .._client import Client
 from .._errors import Error, RolledBack, Unavailable, fail, misuse
+from .._resource.resource import Resource
+from .._runtime.holders import Instance
 from .._threads import log
 from .._transaction.attempt import CURRENT, Attempt
 from .._transaction.call import is_retryable
 from .._transaction.context import current_attempt
-from .._transaction.participant import ExpectedError
-from .._transaction.scope import Mode, Scope
+from .._transaction.participant import ExpectedError, HiddenFailure, Incoming
+from .._transaction.scope import Mode, Scope, parse_request, serve
+from .failures import has_had_exception, reports_errors
+from .forwarding import Arrival, configured_url, forward
 from .headers import carries_context
 from .routes import UNSAFE_METHODS, Request, Route, RouteOptions
 
@@ -26,6 +33,8 @@ if TYPE_CHECKING:
 
 A = TypeVar("A")  # the type of an application
 MAX_BODY = 16 << 20
+_FORWARDING_THREADS = 64
+_OWN_HEADERS = ("vow-branches", "vow-resources", "vow-failed")
 
 
 class Body:
@@ -58,7 +67,11 @@ class Response:
     status: int
     headers: list[tuple[str, str]] = field(default_factory=list)
     chunks: list[bytes] = field(default_factory=list)
-    native: Any = None  # the application's response in the framework's form; None for an error of the SDK
+    native: Any = None  # the application's response in the framework's form; None if this process has none
+    is_from_exception: bool = False  # as the framework's response itself shows
+
+    def header_values(self, name: str) -> list[str]:
+        return [value for key, value in self.headers if key.lower() == name]
 
 
 class Service:
@@ -75,6 +88,7 @@ class Service:
         self.trusted = trusted
         self.max_body = max_body
         self.default = Route(mode, options)
+        self.instance_url = configured_url()
 
     def needs_exchange(self, has_context: bool, route: Route | None) -> bool:
         """Returns false for a request that runs without a transaction, which the middleware passes on unchanged."""
@@ -102,7 +116,8 @@ class Middleware(Generic[A]):
 class Exchange:
     """One request, which joins its caller's transaction or begins one."""
 
-    def __init__(self, service: Service, request: Request, route: Route | None) -> None:
+    def __init__(self, service: Service, request: Request, route: Route | None, native: Mapping[str, Any]) -> None:
+        """`native` is the ASGI scope or the WSGI environ."""
         route = route or service.default
         self._service = service
         self._request = request
@@ -111,69 +126,20 @@ class Exchange:
         self._lacks_wrapper = route.lacks_wrapper
         self._is_called = carries_context(request.headers)
 
-        self._options: dict[str, Any] = {"max_attempts": 1, **service.default.options, **route.options}
-        self._share = self._options.pop("share", False)
-        self._allow_unused = self._options.pop("allow_unused", False)
+        self._native = native
 
-        self.may_retry = not self._is_called and self._options["max_attempts"] > 1
+        self._options: dict[str, Any] = {"max_attempts": 1, **service.default.options, **route.options}
+        self._share = self._options.pop("share", None)
+        self._allow_unused = self._options.pop("allow_unused", False)
+        self._is_failure = self._options.pop("is_failure", None)
+
         self._attempts: list[Attempt] = []
         self._failed_response: Response | None = None  # of the last attempt
+        self._incoming: Incoming | None = None
+        self._other_holders: list[tuple[Resource[Any], str]] = []  # of the shared branches that this request may need
 
-    def new_body(self) -> Body:
-        return Body(self._name, self._service.max_body)
-
-    def run(self, handle: Callable[[], Response]) -> Response:
-        """Calls `handle` for each attempt, and returns the response to send. Other exceptions than Error pass."""
-
-        def work() -> Response:
-            with self._handling():
-                response = handle()
-            return self._accept(response)
-
-        try:
-            self._admit()
-            if self._is_called:
-                with self._join():
-                    response = work()
-            else:
-                response = self._service.client.transactional(name=self._name, **self._options)(work)()
-        except (Error, _ErrorStatus) as error:
-            return self.failure(error)
-        return self._with_branches(response)
-
-    async def run_async(self, handle: Callable[[], Awaitable[Response]]) -> Response:
-        """The same as run(), on an event loop."""
-
-        async def work() -> Response:
-            with self._handling():
-                response = await handle()
-            return self._accept(response)
-
-        try:
-            self._admit()
-            if self._is_called:
-                async with self._join():
-                    response = await work()
-            else:
-                response = await self._service.client.transactional(name=self._name, **self._options)(work)()
-        except (Error, _ErrorStatus) as error:
-            return self.failure(error)
-        return self._with_branches(response)
-
-    def failure(self, error: Exception) -> Response:
-        """Returns the response after the transaction has ended with an error."""
-        if not isinstance(error, Error):
-            assert self._failed_response is not None
-            return self._with_branches(self._failed_response)
-
-        # A handler that swallows a transient error and reports success fails only in the prepare.
-        recorded = self._attempts[-1].recorded_error() if self._attempts else None
-        is_undone = error.outcome == "rolled_back" and error.code != Code.ROLLBACK_NOT_FINISHED
-        if recorded and recorded.retryable and not error.retryable and is_undone:
-            error = recorded
-        return _problem(self._name, error, self._is_called)
-
-    def _admit(self) -> None:
+    def admit(self) -> None:
+        """Raises an error if the request must not run. Precedes all other methods but failure()."""
         if not self._is_called:
             if self._mode == "mandatory":
                 raise fail("bad_context", self._name)
@@ -186,8 +152,114 @@ class Exchange:
         if self._service.trusted(self._request) is not True:
             raise fail("untrusted_caller", self._name)
 
-    def _join(self) -> Scope:
-        return self._service.client.serve(self._name, self._request.headers, share=self._share)
+        headers = self._request.headers
+        is_shared = headers.get("vow-calls") == "shared"
+        instance = Arrival.of(self._native).instance(self._service.instance_url) if is_shared else Instance("", "")
+        self._incoming = parse_request(self._name, headers, self._share, instance)
+        if is_shared and "vow-forwarded" not in headers:
+            self._other_holders = self._find_other_holders(self._incoming)
+
+    def _find_other_holders(self, incoming: Incoming) -> list[tuple[Resource[Any], str]]:
+        runtime = self._service.client._runtime
+        served = {database.encoded_name: database for database in list(runtime.registry.databases.values())}
+        holders = {name: use.holder for name, use in incoming.inherited.uses.items() if name in served}
+        return [(served[name], holder) for name, holder in holders.items() if runtime.holders.is_other(holder)]
+
+    @property
+    def needs_body(self) -> bool:
+        """True if the middleware must buffer the request's body, because it may be retried or forwarded."""
+        return bool(self._other_holders) or (not self._is_called and self._options["max_attempts"] > 1)
+
+    def new_body(self) -> Body:
+        return Body(self._name, self._service.max_body)
+
+    def run(self, handle: Callable[[], Response], body: bytes) -> Response:
+        """Calls `handle` for each attempt, and returns the response to send. Other exceptions than Error pass."""
+
+        def work() -> Response:
+            with self._handling():
+                response = handle()
+            return self._accept(response)
+
+        try:
+            if forwarded := self._forward(body):
+                return forwarded
+
+            if self._incoming:
+                with self._join(self._incoming):
+                    response = work()
+            else:
+                response = self._service.client.transactional(name=self._name, **self._options)(work)()
+        except (Error, _Failure) as error:
+            return self.failure(error)
+        return self._with_own_headers(response)
+
+    async def run_async(self, handle: Callable[[], Awaitable[Response]], body: bytes) -> Response:
+        """The same as run(), on an event loop."""
+
+        async def work() -> Response:
+            with self._handling():
+                response = await handle()
+            return self._accept(response)
+
+        try:
+            if self._other_holders:
+                threads = self._service.client._runtime.scheduler.workers("forward", _FORWARDING_THREADS)
+                if forwarded := await asyncio.wrap_future(threads.call(lambda: self._forward(body))):
+                    return forwarded
+
+            if self._incoming:
+                async with self._join(self._incoming):
+                    response = await work()
+            else:
+                response = await self._service.client.transactional(name=self._name, **self._options)(work)()
+        except (Error, _Failure) as error:
+            return self.failure(error)
+        return self._with_own_headers(response)
+
+    def _forward(self, body: bytes) -> Response | None:
+        """Returns the response of the instance that has the shared branch, or None if this process must serve."""
+        if self._incoming is None or not self._other_holders:
+            return None
+
+        xid, own, arrival = self._incoming.xid, self._incoming.instance, Arrival.of(self._native)
+        holders = self._service.client._runtime.holders
+        for database, holder in self._other_holders:
+            if url := holders.locate(str(xid), database, own.service, holder):
+                break
+
+        # The workers of a prefork server have one URL, which leads to any of them.
+        if not url or url == own.url or (arrival.is_tls and not url.startswith("https:")):
+            return None
+
+        deadline = self._service.client._runtime.coordinator.require(self._name, xid.timeout_s).deadline(xid)
+        buffered = self.new_body()
+        try:
+            with forward(url, self._request.method, arrival, body, deadline) as (status, headers, chunks):
+                for chunk in chunks:
+                    buffered.append(chunk)
+        except (OSError, ValueError, HTTPException) as error:
+            raise fail("shared_branch_unreachable", database.name, f"no response from {url}: {error!r}") from error
+
+        # The server adds its own.
+        headers = [(name, value) for name, value in headers if name.lower() not in ("date", "server")]
+        return Response(status, [*headers, ("content-length", str(sum(map(len, buffered.chunks))))], buffered.chunks)
+
+    def failure(self, error: Exception) -> Response:
+        """Returns the response after the transaction has ended with an error."""
+        if not isinstance(error, Error):
+            assert self._failed_response is not None
+            return self._with_own_headers(self._failed_response, has_failed=True)
+
+        # A handler that swallows a transient error and reports success fails only in the prepare.
+        recorded = self._attempts[-1].recorded_error() if self._attempts else None
+        is_undone = error.outcome == "rolled_back" and error.code != Code.ROLLBACK_NOT_FINISHED
+        if recorded and recorded.retryable and not error.retryable and is_undone:
+            error = recorded
+        return _problem(self._name, error, self._is_called)
+
+    def _join(self, incoming: Incoming) -> Scope:
+        return serve(self._service.client._runtime, self._name, incoming, self._request.headers.get("traceparent"))
 
     @contextlib.contextmanager
     def _handling(self) -> Iterator[None]:
@@ -202,22 +274,18 @@ class Exchange:
     def _accept(self, response: Response) -> Response:
         """Returns the handler's response if the transaction may vote or commit, and raises an error otherwise."""
         attempt = self._attempts[-1]
-        relayed = [value for name, value in response.headers if name.lower() == "vow-branches"]
+        relayed = response.header_values("vow-branches")
         if relayed:
             attempt.calls.has_other_votes = True
 
-        is_success = 200 <= response.status < (300 if self._is_called else 400)
-        if not is_success:
+        if self._has_failed(response):
             self._raise_recorded_error(response.status)
             self._failed_response = response
-            is_expected = 400 <= response.status < 500 and not relayed
-            if is_expected and not is_retryable(response.status, b"".join(response.chunks)):
-                raise _ExpectedStatus(response.status)
-            raise _ErrorStatus(response.status)
+            raise _failure_of(response)
 
-        # This service's header replaces those of a proxied response, so it must include their branches.
-        for header in relayed:
-            attempt.call().complete({"vow-branches": header})
+        # This service's headers replace those of a proxied response, so they must include its branches and uses.
+        for branches, uses in itertools.zip_longest(relayed, response.header_values("vow-resources")[: len(relayed)]):
+            attempt.call().complete({"vow-branches": branches, "vow-resources": uses or ""})
 
         # An idempotency cache may have responded for an attempt that was rolled back. A first attempt that the
         # route has begun cannot be such a retry, and may well use nothing, for example to reject a form.
@@ -227,6 +295,19 @@ class Exchange:
             attempt.fail(fail("handler_unused", self._name))
         return response
 
+    def _has_failed(self, response: Response) -> bool:
+        if not 200 <= response.status < (300 if self._is_called else 400):
+            return True
+        if response.is_from_exception or has_had_exception(self._attempts[-1]) or response.header_values("vow-failed"):
+            return True
+        if response.status >= 300:
+            return False
+
+        body = b"".join(response.chunks)
+        headers = {name.lower(): value for name, value in response.headers}
+        is_declared = self._is_failure and self._is_failure(response.status, headers, body)
+        return bool(is_declared) or reports_errors(response.status, body)
+
     def _raise_recorded_error(self, status: int) -> None:
         """Raises the error that has caused the handler's failure, unless the handler's response is more useful."""
         error = self._attempts[-1].recorded_error()
@@ -234,27 +315,56 @@ class Exchange:
             return
 
         # A retryable error replaces even a 404, which may be false. A calling service also needs the remedy of any
-        # other error, whereas an end user gets the application's own error page.
-        if error.retryable or (self._is_called and not 300 <= status < 500):
+        # other error, whereas an end user gets the application's own error page. A 2xx may carry the business message
+        # of a nested service.
+        keeps_response = 300 <= status < 500 or (status < 300 and error.code == Code.SERVICE_CALL_FAILED)
+        if error.retryable or (self._is_called and not keeps_response):
             raise error
 
-    def _with_branches(self, response: Response) -> Response:
-        # A client that follows a failed redirect would take the next response for the success of this request.
-        is_failed_redirect = self._is_called and 300 <= response.status < 400
-        removed = ("vow-branches", "location") if is_failed_redirect else ("vow-branches",)
+    def _with_own_headers(self, response: Response, has_failed: bool = False) -> Response:
+        removed = set(_OWN_HEADERS)
+        added: dict[str, str] = {}
 
-        kept = [header for header in response.headers if header[0].lower() not in removed]
-        added = self._attempts[-1].response_headers.items() if self._is_called else ()
-        response.headers = [*kept, *added]
+        if self._is_called:
+            # A cache would replay the response in another transaction, and show uncommitted data.
+            added = {**self._attempts[-1].response_headers, "cache-control": "no-store"}
+            if has_failed and response.status < 300:
+                added["vow-failed"] = added.pop("vow-branches", "0")
+
+            # A client that follows a failed redirect would take the next response for the success of this request.
+            if 300 <= response.status < 400:
+                removed.add("location")
+
+        kept = [header for header in response.headers if header[0].lower() not in removed | added.keys()]
+        response.headers = [*kept, *added.items()]
         return response
 
 
-class _ErrorStatus(Exception):
-    """The cause of a rollback after the handler has responded with an error."""
+class _Failure(Exception):
+    """The cause of a rollback after the handler has responded with a failure."""
 
 
-class _ExpectedStatus(_ErrorStatus, ExpectedError):
+class _ExpectedFailure(_Failure, ExpectedError):
     """The same, if the caller may continue."""
+
+
+class _HiddenFailure(_Failure, HiddenFailure):
+    """A failure with a 2xx."""
+
+
+class _ExpectedHiddenFailure(_HiddenFailure, ExpectedError):
+    """The same, if the caller may continue."""
+
+
+def _failure_of(response: Response) -> _Failure:
+    # A proxied service may have left work, which only its own header lists.
+    is_relayed = response.header_values("vow-branches") or response.header_values("vow-failed")
+    status = response.status
+
+    if 200 <= status < 300:
+        return _HiddenFailure(status) if is_relayed else _ExpectedHiddenFailure(status)
+    is_expected = 400 <= status < 500 and not is_relayed and not is_retryable(status, b"".join(response.chunks))
+    return _ExpectedFailure(status) if is_expected else _Failure(status)
 
 
 def _problem(name: str, error: Error, is_called: bool) -> Response:

@@ -1,4 +1,4 @@
-"""The requests of an HTTP client in a transaction: participating hosts, sticky connections and deadlines."""
+"""The requests of an HTTP client in a transaction: participating hosts, shared calls and deadlines."""
 
 from __future__ import annotations
 
@@ -7,20 +7,23 @@ import re
 import threading
 import weakref
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, nullcontext
-from typing import Generic, Literal, TypeVar
+from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager, nullcontext
+from typing import Any, Generic, Literal, TypeVar
 from urllib.parse import urlsplit
 
 from .._errors import fail, misuse
+from .._names import SEATA_HEADERS
 from .._threads import log
 from .._transaction.attempt import CURRENT, Attempt
-from .routes import UNSAFE_METHODS
+from .._transaction.call import Call
+from .._transaction.context import defer_late_work
+from .._uses import CallMode
 
 C = TypeVar("C")  # a connection pool of the HTTP library
-L = TypeVar("L")  # a lock, for threads or for tasks
 TransportMode = Literal["supports", "mandatory"]
 _HOST = re.compile(r"(\*\.)?(\[[0-9a-f:.]+\]|[\w.-]+)(?::([0-9]{1,5}))?")
+_unchecked_origins: set[str] = set()  # for which a warning has been logged
 
 
 class Hosts:
@@ -46,19 +49,35 @@ class Hosts:
 
 
 class Outgoing:
-    """One request in a transaction."""
+    """One request in a transaction. Its transport waits for its turn, and then calls begin() and complete()."""
 
-    def __init__(self, attempt: Attempt, method: str, origin: str, path: str, is_sticky: bool, is_seata: bool) -> None:
+    _call: Call
+
+    def __init__(self, attempt: Attempt, target: str, origin: str, mode: CallMode, is_seata: bool) -> None:
         self.attempt = attempt
         self.origin = origin
-        self.is_sticky = is_sticky
-        self._method = method
-        self._call = attempt.call(f"{method} {origin}{path}", seata=is_seata)
+        self.is_shared = mode == "shared"
+        self._target = target
+        self._mode = mode
+        self._is_seata = is_seata
 
-    def headers(self, existing: Mapping[str, object]) -> dict[str, str]:
-        """Returns the headers to add to the request. The application's own trace context takes precedence."""
-        added = self._call.headers.items()
-        return {name: value for name, value in added if name != "traceparent" or name not in existing}
+    def thread_turn(self) -> AbstractContextManager[object]:
+        return self.attempt.calls.thread_turn if self.is_shared else nullcontext()
+
+    def task_turn(self) -> AbstractAsyncContextManager[object]:
+        return self.attempt.calls.task_turn if self.is_shared else nullcontext()
+
+    def begin(self, headers: MutableMapping[str, Any]) -> None:
+        """Begins the call, and adds its headers to those of the request, whose names ignore case."""
+        self._call = self.attempt.call(self._target, seata=self._is_seata, mode=self._mode)
+        for name in (*SEATA_HEADERS, "vow-forwarded"):  # a proxy may have copied them from its own request
+            headers.pop(name, None)
+
+        # The application's own trace context takes precedence.
+        headers["cache-control"] = "no-cache, no-store"
+        for name, value in self._call.headers.items():
+            if name != "traceparent" or name not in headers:
+                headers[name] = value
 
     def limit(self, timeout: float | None) -> float:
         """Returns a timeout that does not outlast the transaction."""
@@ -85,28 +104,33 @@ class Outgoing:
     def complete(self, status: int, headers: Mapping[str, str], body: bytes) -> None:
         self._call.complete(headers, status, body)
 
-        has_unshared_branch = any(nonce != 0 for _, nonce in self._call.branches or ())
-        if has_unshared_branch and self._method in UNSAFE_METHODS:
-            self.attempt.calls.written_hosts.add(self.origin)
+        if self._call.is_unchecked and self._mode == "single" and self.origin not in _unchecked_origins:
+            _unchecked_origins.add(self.origin)
+            log.warning("%s has an SDK before 0.3.0, so a second call to it may miss earlier writes", self.origin)
 
 
 class Caller:
     """The settings of a transport."""
 
     def __init__(
-        self, hosts: Iterable[str], sticky_hosts: Iterable[str], seata_hosts: Iterable[str], mode: TransportMode
+        self,
+        hosts: Iterable[str],
+        shared_hosts: Iterable[str],
+        separate_hosts: Iterable[str],
+        seata_hosts: Iterable[str],
+        mode: TransportMode,
     ) -> None:
         if mode not in ("supports", "mandatory"):
             raise misuse(f"invalid mode {mode!r} of a transport", "use 'supports' or 'mandatory'")
 
         self._hosts = Hosts(hosts)
-        self._sticky_hosts = Hosts(sticky_hosts)
+        self._call_modes: dict[CallMode, Hosts] = {"shared": Hosts(shared_hosts), "separate": Hosts(separate_hosts)}
         self._seata_hosts = Hosts(seata_hosts)
         self._mode = mode
-        self._warned: set[str] = set()
 
     def begin(self, method: str, url: object) -> Outgoing | None:
         """Returns None for a request outside a transaction, which the transport sends unchanged."""
+        defer_late_work("an HTTP client")
         attempt = CURRENT.get()
         if attempt is None and self._mode == "supports":
             return None
@@ -119,51 +143,36 @@ class Caller:
             raise fail("transaction_required", f"the call to {origin}")
 
         attempt.check_active("an HTTP client")
-        is_sticky = self._sticky_hosts.match(host, port)
+        own_mode = next((mode for mode, hosts in self._call_modes.items() if hosts.match(host, port)), None)
         is_seata = self._seata_hosts.match(host, port)
-        if not (is_sticky or is_seata or self._hosts.match(host, port)):
+        if not (own_mode or is_seata or self._hosts.match(host, port)):
             attempt.reject(fail("host_not_listed", origin))
 
-        if origin in attempt.calls.written_hosts and origin not in self._warned:
-            self._warned.add(origin)
-            _warn_of_second_call(attempt, origin)
-        return Outgoing(attempt, method, origin, parts.path, is_sticky, is_seata)
+        return Outgoing(attempt, f"{method} {origin}{parts.path}", origin, own_mode or attempt.uses.mode, is_seata)
 
 
-def _warn_of_second_call(attempt: Attempt, origin: str) -> None:
-    remedy = "serve both with share=True, and list the host in sticky_hosts"
-    if attempt.is_registered:
-        remedy = "do the work in one call"
+class DedicatedPools(Generic[C]):
+    """Lends each transaction a connection pool of its own, for its shared calls to one host. Thread-safe.
 
-    message = "'%s' calls %s again, and that call cannot see the writes of the earlier one; if it must, %s"
-    log.warning(message, attempt.name, origin, remedy)
-
-
-class StickyPools(Generic[C, L]):
-    """Lends each transaction a connection pool of its own. Thread-safe.
-
-    A lock for each host keeps the calls in sequence. The pool therefore opens only one connection to the host, and
-    all calls reach the same process.
+    Those calls run in sequence, so the pool opens only one connection. They therefore reach one worker of a prefork
+    server, which no other worker could forward them to.
     """
 
-    def __init__(self, new_lock: Callable[[], L]) -> None:
-        self._new_lock = new_lock
+    def __init__(self) -> None:
         self._mutex = threading.Lock()  # guards the members below
         self._idle: defaultdict[str, list[C]] = defaultdict(list)
-        self._lent: weakref.WeakKeyDictionary[Attempt, dict[str, tuple[C, L]]] = weakref.WeakKeyDictionary()
+        self._lent: weakref.WeakKeyDictionary[Attempt, dict[str, C]] = weakref.WeakKeyDictionary()
 
-    def select(self, request: Outgoing, shared: C, create: Callable[[], C]) -> tuple[C, L | nullcontext[None]]:
-        """Returns the pool for the request, and the lock to hold during it. Only a sticky host has its own of both."""
-        if not request.is_sticky:
-            return shared, nullcontext()
+    def select(self, request: Outgoing, common: C, create: Callable[[], C]) -> C:
+        if not request.is_shared:
+            return common
 
         attempt, origin = request.attempt, request.origin
         with self._mutex:
             lent = self._lent.setdefault(attempt, {})
             if origin not in lent:
                 idle = self._idle[origin]
-                pool = idle.pop() if idle else create()
-                lent[origin] = (pool, self._new_lock())
+                lent[origin] = pool = idle.pop() if idle else create()
                 attempt.hooks.cleanups.append(lambda: self._give_back(origin, pool))
             return lent[origin]
 

@@ -47,9 +47,10 @@ def trust_header(name: str, secret: str) -> Callable[[Request], bool]:
 
 
 class RouteOptions(Options, total=False):
-    """The options of a route. Those of Options apply if the route begins a transaction; `max_attempts` is 1."""
+    """The options of a route. Those of Options apply if the route begins a transaction."""
 
-    share: bool  # continues one branch in all calls of a transaction; False
+    share: bool  # False declines the call mode "shared"; True also shares for callers of release 0.2.0
+    is_failure: Callable[[int, Mapping[str, str], bytes], bool]  # recognizes a failure by its 2xx, headers and body
     allow_unused: bool  # lets a called POST, PUT, PATCH or DELETE succeed without using the transaction; False
 
 

@@ -10,6 +10,7 @@ from contextvars import ContextVar
 from typing import Any
 
 from .._transaction.attempt import CURRENT
+from .failures import record_exception
 from .routes import UNSAFE_METHODS, Route, declared_route, find_in_wrapped
 
 Task = Callable[[], Awaitable[None]]
@@ -66,6 +67,30 @@ def deferring_background_tasks() -> Iterator[list[Task]]:
         yield tasks
     finally:
         _DEFERRED.reset(token)
+
+
+def watch_endpoints() -> None:
+    """Makes the routes record each exception, which Starlette's exception handlers may turn into any status."""
+    for module in filter(None, map(sys.modules.get, ("starlette.routing", "fastapi.routing"))):
+        wrap = getattr(module, "wrap_app_handling_exceptions", None)
+        if wrap and not hasattr(wrap, "vow_watches"):
+            module.__dict__["wrap_app_handling_exceptions"] = _recording_exceptions(wrap)
+
+
+def _recording_exceptions(wrap: Callable[..., object]) -> Callable[..., object]:
+    @functools.wraps(wrap)
+    def wrap_recording(app: Callable[..., Awaitable[None]], connection: object) -> object:
+        async def recording_app(*arguments: object) -> None:
+            try:
+                await app(*arguments)
+            except Exception:
+                record_exception()
+                raise
+
+        return wrap(recording_app if CURRENT.get() else app, connection)
+
+    wrap_recording.__dict__["vow_watches"] = True
+    return wrap_recording
 
 
 def _intercept_background_tasks() -> None:

@@ -9,9 +9,8 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, ClassVar, Generic, TypeVar
 
 from .._errors import misuse
-from .._threads import new_lock
-from .._transaction.context import essential
-from .outgoing import Caller, Outgoing, StickyPools, TransportMode
+from .._transaction.context import defer_late_task, essential
+from .outgoing import Caller, DedicatedPools, Outgoing, TransportMode
 
 T = TypeVar("T")  # the library's base class of transports
 _TIMEOUTS = ("connect", "read", "write", "pool")
@@ -26,9 +25,9 @@ def _check_library(library: Any, request: object) -> None:
 
 
 def _in_transaction(request: Any, outgoing: Outgoing) -> Any:
-    """Returns a copy of the request, which has the transaction's headers and does not outlast its deadline."""
+    """Begins the call. Returns a copy of the request, which has its headers and does not outlast the deadline."""
     headers = request.headers.copy()
-    headers.update(outgoing.headers(headers))
+    outgoing.begin(headers)
 
     given = request.extensions.get("timeout", {})
     timeouts = {name: outgoing.limit(given.get(name)) for name in _TIMEOUTS}
@@ -53,29 +52,28 @@ class LimitedStream:
 class _Transport(Generic[T]):
     _library: Any
     _default_transport: ClassVar[str]  # the name of a class in the library
-    _new_lock: ClassVar[Callable[[], Any]]
 
     def __init__(
         self,
         hosts: Iterable[str] = (),
         *,
-        sticky_hosts: Iterable[str] = (),
+        shared_hosts: Iterable[str] = (),
+        separate_hosts: Iterable[str] = (),
         seata_hosts: Iterable[str] = (),
         mode: TransportMode = "supports",
         factory: Callable[[], T] | None = None,
     ) -> None:
         default = getattr(self._library, self._default_transport)
-        self._caller = Caller(hosts, sticky_hosts, seata_hosts, mode)
+        self._caller = Caller(hosts, shared_hosts, separate_hosts, seata_hosts, mode)
         self._factory = factory or functools.partial(default, verify=self._library.create_ssl_context())
         self._transport: Any = self._factory()
-        self._sticky = StickyPools[Any, Any](type(self)._new_lock)
+        self._dedicated = DedicatedPools[Any]()
 
 
 class BaseTransport(_Transport[T]):
     """The implementation of vow.httpx.Transport and vow.httpx2.Transport."""
 
     _default_transport = "HTTPTransport"
-    _new_lock = new_lock
     _stream_type: ClassVar[type[LimitedStream]]
 
     def handle_request(self, request: Any) -> Any:
@@ -84,18 +82,20 @@ class BaseTransport(_Transport[T]):
         if outgoing is None:
             return self._transport.handle_request(request)
 
-        transport, lock = self._sticky.select(outgoing, self._transport, self._factory)
-        with lock, outgoing.sending(self._library.TransportError):
-            response = transport.handle_request(_in_transaction(request, outgoing))
-            response.stream = self._stream_type(response.stream, outgoing)
-            with contextlib.closing(response):
-                response.read()
+        transport = self._dedicated.select(outgoing, self._transport, self._factory)
+        with outgoing.thread_turn():
+            request = _in_transaction(request, outgoing)
+            with outgoing.sending(self._library.TransportError):
+                response = transport.handle_request(request)
+                response.stream = self._stream_type(response.stream, outgoing)
+                with contextlib.closing(response):
+                    response.read()
 
-        outgoing.complete(response.status_code, response.headers, response.content)
+            outgoing.complete(response.status_code, response.headers, response.content)
         return response
 
     def close(self) -> None:
-        for transport in (self._transport, *self._sticky.take_idle()):
+        for transport in (self._transport, *self._dedicated.take_idle()):
             transport.close()
 
 
@@ -103,28 +103,29 @@ class BaseAsyncTransport(_Transport[T]):
     """The same as BaseTransport, for an asynchronous client."""
 
     _default_transport = "AsyncHTTPTransport"
-    _new_lock = asyncio.Lock
 
     async def handle_async_request(self, request: Any) -> Any:
         _check_library(self._library, request)
+        await defer_late_task("an HTTP client")
         outgoing = self._caller.begin(request.method, request.url)
         if outgoing is None:
             return await self._transport.handle_async_request(request)
 
-        async def exchange(transport: Any) -> Any:
-            response = await transport.handle_async_request(_in_transaction(request, outgoing))
+        async def exchange(transport: Any, request: Any) -> Any:
+            response = await transport.handle_async_request(request)
             async with contextlib.aclosing(response):
                 await response.aread()
             return response
 
-        transport, lock = self._sticky.select(outgoing, self._transport, self._factory)
-        async with lock:
+        transport = self._dedicated.select(outgoing, self._transport, self._factory)
+        async with outgoing.task_turn():
+            request = _in_transaction(request, outgoing)
             with outgoing.sending(self._library.TransportError):
-                response = await asyncio.wait_for(exchange(transport), outgoing.limit(None))
+                response = await asyncio.wait_for(exchange(transport, request), outgoing.limit(None))
 
-        outgoing.complete(response.status_code, response.headers, response.content)
+            outgoing.complete(response.status_code, response.headers, response.content)
         return response
 
     async def aclose(self) -> None:
-        for transport in (self._transport, *self._sticky.take_idle()):
+        for transport in (self._transport, *self._dedicated.take_idle()):
             await transport.aclose()

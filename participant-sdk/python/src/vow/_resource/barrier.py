@@ -14,6 +14,7 @@ docs/internals/participant-sql.md has the transitions.
 from __future__ import annotations
 
 import json
+import secrets
 from collections.abc import Container, Sequence
 from typing import Any, NamedTuple
 
@@ -120,13 +121,26 @@ class Rows:
     def ensure_table_id(self) -> None:
         """Creates the table and its permanent row, by which the leader notices a dropped or a second table."""
         if self._read_id(self._table) == _MISSING_ID:
-            nonce = Preparation.random(_ID_XID, "id").nonce
-            self._tables.query(
-                "inserting the ID of vow_branch",
-                f"insert into {self._table} (xid, branch, nonce, kind, action, state, created_at, deadline) "
-                f"values ('{_ID_XID}', 'id', {nonce}, 'id', '', 'permanent', 0, 0) {self._sql.ON_CONFLICT}",
-            )
+            self._add_permanent("id", Preparation.random(_ID_XID, "id").nonce, action="")
         self.has_id = True
+
+    def holder_key(self) -> str:
+        """Returns the secret with which the instances of a service sign their addresses. The first creates it."""
+        query = f"select action from {self._table} where {_key(_ID_XID, 'key')} limit 1"
+        rows = self._tables.query("reading the holder key", query)
+        if not rows:
+            self._add_permanent("key", 1, action=secrets.token_hex(32))
+            rows = self._tables.query("reading the holder key", query)
+
+        [(key,)] = rows
+        return key.decode() if isinstance(key, bytes) else str(key)
+
+    def _add_permanent(self, branch: str, nonce: int, action: str) -> None:
+        self._tables.query(
+            f"inserting the {branch} row of vow_branch",
+            f"insert into {self._table} (xid, branch, nonce, kind, action, state, created_at, deadline) "
+            f"values ('{_ID_XID}', '{branch}', {nonce}, 'id', '{action}', 'permanent', 0, 0) {self._sql.ON_CONFLICT}",
+        )
 
     def table_id(self, is_wanted: bool) -> int:
         """Returns the ID, or -1 if it is missing. Without actions or steps, that is 0 unless the ID `is_wanted`."""

@@ -55,15 +55,19 @@ class Pool(Generic[C]):
         for _ in range(size):
             self._slots.put(None)
 
-    def acquire(self, begin: Callable[[Link[C]], T], is_work: bool = True) -> tuple[Link[C], T]:
+    def acquire(
+        self, begin: Callable[[Link[C]], T], is_work: bool = True, max_wait: float = math.inf
+    ) -> tuple[Link[C], T]:
         """Returns a connection and the result of `begin`, which is repeated if an idle connection is dead."""
         connector = self.pools.connector
         if is_work:
             self.pools.throttle.record_request()
+
+        timeout = min(connector.pool_timeout, max_wait)
         try:
-            self._slots.get(timeout=connector.pool_timeout)
+            self._slots.get(timeout=timeout)
         except queue.Empty:
-            raise connector.link_type.exhausted_error(connector.name, self._size, connector.pool_timeout) from None
+            raise connector.link_type.exhausted_error(connector.name, self._size, timeout) from None
 
         try:
             while True:
@@ -136,8 +140,13 @@ class BorrowedPool(Generic[C]):
         self._borrow = borrow
         self._loans: dict[Link[C], Callable[[bool], None]] = {}
 
-    def acquire(self, begin: Callable[[Link[C]], T], is_work: bool = True) -> tuple[Link[C], T]:
-        """Returns a connection and the result of `begin`. Discards connections that are dead or were cut off."""
+    def acquire(
+        self, begin: Callable[[Link[C]], T], is_work: bool = True, max_wait: float = math.inf
+    ) -> tuple[Link[C], T]:
+        """Returns a connection and the result of `begin`. Discards connections that are dead or were cut off.
+
+        Only the library's own timeout limits the wait for its pool.
+        """
         self.pools.throttle.record_request()
         unknown_failures = 0
 

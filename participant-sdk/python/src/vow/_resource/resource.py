@@ -14,6 +14,7 @@ from .._drivers.link import REQUEST_TIMEOUT, C
 from .._errors import Error, Misuse, fail, misuse, transaction_finished
 from .._names import Preparation, Xid, checked_name
 from .._threads import Lazy, Workers, log, new_lock
+from .._uses import encode_name
 from .barrier import FINISHED, Row, Rows, decode
 from .connector import Connector
 from .markers import Markers
@@ -50,6 +51,7 @@ class Resource(Generic[C]):
             raise misuse(f"the retention of {connector.name} is below {_MIN_RETENTION} s", "raise the option retention")
 
         self.name = checked_name("resource", connector.name)
+        self.encoded_name = encode_name(self.name)  # as in the header vow-resources
         self.connector = connector
         self.retention_ms = int(retention * 1000)
         self.on_failover: Callable[[], None] = lambda: None
@@ -179,10 +181,12 @@ class Resource(Generic[C]):
                 self.tables.require(table)
 
     def require_xa(self) -> None:
-        """Raises Misuse unless the open database can have xa branches. Notices when a setting has been corrected."""
+        """Raises Misuse unless the open database can have xa branches."""
         if self.without_xa:
             raise fail("xa_unsupported", self.name, self.without_xa)
 
+    def require_prepare(self) -> None:
+        """Raises Misuse if the settings rule out a prepare. Notices when a setting has been corrected."""
         if not self._can_prepare:
             self.pools.control.run("checking the settings", lambda link: link.check_xa_settings())
             self._can_prepare = True

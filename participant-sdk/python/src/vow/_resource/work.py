@@ -5,9 +5,9 @@ from __future__ import annotations
 import contextlib
 import math
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextvars import ContextVar
-from typing import Any, NoReturn, Protocol, TypeVar, cast
+from typing import Any, Literal, NoReturn, Protocol, TypeVar, cast
 
 from .._ambient import ambient_variable
 from .._callbacks import Callback
@@ -19,10 +19,12 @@ from .._names import Preparation
 from .._threads import backoff, log
 from .markers import Markers
 from .pools import BorrowedPool, Pool
+from .reads import Reads
 from .savepoint import Savepoint
 from .settings import LocalSettings, changed_settings
 
 T = TypeVar("T")
+Overlap = Literal["read", "written"]
 _DEADLINE_GRACE = 0.5  # lets a prepare that began just before the deadline finish
 
 
@@ -58,6 +60,7 @@ class Work(Guard[C]):
 
     handle: C  # the application's view of a connection that the SDK owns
     is_try = False
+    max_pool_wait = math.inf
 
     def __init__(self, pool: Pool[C] | BorrowedPool[C], branch: str, enclosing: Enclosing | None) -> None:
         super().__init__(pool.pools.connector.suspend)
@@ -70,6 +73,7 @@ class Work(Guard[C]):
         self.callbacks: list[Callback] = []  # only without an enclosing transaction
         self.savepoint = self._new_savepoint()
         self.settings = LocalSettings()
+        self.reads = Reads()
         self.sql = scan("", self.connector.link_type.DIALECT)  # of the application's latest statement
         self.deadline = math.inf
         self.message_xid: str | None = None  # the transaction whose other branches precede the delivery of a message
@@ -97,7 +101,7 @@ class Work(Guard[C]):
 
     def _connect(self) -> None:
         try:
-            self.link, _ = self.pool.acquire(self._begin)
+            self.link, _ = self.pool.acquire(self._begin, max_wait=self.max_pool_wait)
         except BaseException as error:
             # Prevent the commit, which would otherwise connect again and prepare a branch without the work.
             self.fail(begin_failure(self.connector.name, error))
@@ -158,7 +162,9 @@ class Work(Guard[C]):
     def inspect_sql(self, sql: object) -> None:
         with self._mutex:
             self._check_usable()
+            self._admit_statement()
             self.sql = scan(_text_of(sql, self.link.connection), self.link.DIALECT)
+            self.reads.add(self.sql)
 
             if self.sql.session_lock:
                 self.reject(fail("session_lock", self.sql.session_lock, self.connector.name))
@@ -186,6 +192,9 @@ class Work(Guard[C]):
         self.settings.record(session, previous)  # only now, because a name may be invalid
         self.settings.keep(is_local.keys() - local_names)
         return result
+
+    def _admit_statement(self) -> None:
+        """Runs before the SQL of each statement is inspected, and may use the connection."""
 
     def _watch_statement(self) -> None:
         """Runs before each statement of the application."""
@@ -222,9 +231,15 @@ class Work(Guard[C]):
 
     def send_savepoints(self, statements: Sequence[str]) -> None:
         """Executes statements on the SDK's savepoints. A failure prevents the commit, because work may be missing."""
+        if statements:
+            with self._on_savepoints():
+                for statement in statements:
+                    self.link.send(statement)
+
+    @contextlib.contextmanager
+    def _on_savepoints(self) -> Iterator[None]:
         try:
-            for statement in statements:
-                self.link.send(statement)
+            yield
         except self.link.DRIVER_ERROR as error:
             # Report an earlier transient error, such as a MySQL deadlock, which removes all savepoints.
             failure = self._transient or self.connector.as_transient(self.connector.name, error)
@@ -359,8 +374,10 @@ class BranchWork(Work[C]):
         preparation: Preparation,
         enclosing: Enclosing,
         deadline: float,
+        max_pool_wait: float = math.inf,
     ) -> None:
         super().__init__(pool, preparation.branch, enclosing)
+        self.max_pool_wait = max_pool_wait
         self.deadline = deadline
         self.message_xid = preparation.xid
         self._markers = markers
@@ -368,9 +385,55 @@ class BranchWork(Work[C]):
         self._needs_call_savepoint = False
         self._has_call_savepoint = False
         self._waits_for_itself = False
+        self._overlap: Overlap | None = None
+
+    @property
+    def looks_written(self) -> bool:
+        """True if the branch has run anything but a read. Does not block."""
+        return self.has_written or not self.reads.are_all
+
+    def overlap(self, has_other_written: bool) -> None:
+        """Records that a callback has used the database in another branch, while this one looked unwritten."""
+        if self._overlap != "written":
+            self._overlap = "written" if has_other_written else "read"
+
+    def _admit_statement(self) -> None:
+        if self._overlap == "written":
+            self.reject(fail("unshared_use", self.connector.name))
+        self._check_overlap()
+
+    def _check_overlap(self) -> None:
+        """Fails if a callback has missed an effect of this branch's reads. A later write would hide the answer."""
+        if self._overlap and not self._has_only_read():
+            self.reject(fail("unshared_use", self.connector.name))
+        if self._overlap == "read":
+            self._overlap = None
+
+    def _has_only_read(self) -> bool:
+        if self.looks_written:
+            return False
+
+        # After a failure of the query, the prepare reports the cause.
+        try:
+            return not self.reads.mention_any(self.link.list_hidden_effects(self._preparation))
+        except self.link.DRIVER_ERROR:
+            return False
+
+    def end_as_read(self) -> bool:
+        """Ends the application's statements, and returns true if they have left neither a write nor a lock."""
+        self._end_statements()
+        return self._has_only_read()
+
+    def _end_statements(self) -> None:
+        super()._end_statements()
+        self._check_overlap()
 
     def open(self) -> None:
         super().open()
+        if self._overlap:  # a fence or a message may follow, whose SQL is not inspected
+            with self._mutex:
+                self._check_usable()
+                self._admit_statement()
         if self._needs_call_savepoint:
             self.guarded(self._set_call_savepoint)
 
@@ -408,7 +471,6 @@ class BranchWork(Work[C]):
 
     def end_call(self, keep: bool) -> None:
         """Keeps or reverts the work of a request. Raises an error if the whole branch must be rolled back."""
-        statements = ["release savepoint vow_call"]  # fails if the request has failed or ended the transaction
         if keep:
             self._end_statements()
         else:
@@ -416,13 +478,20 @@ class BranchWork(Work[C]):
             if self._is_interrupted and self.failures.first:
                 raise self.failures.first
             self.failures.first = None
-            statements.insert(0, "rollback to savepoint vow_call")
 
+        self.reads.add_write()  # it continues an earlier call from now on
         self.savepoint = self._new_savepoint()
         self._needs_call_savepoint = False
-        if self._has_call_savepoint:
-            self._has_call_savepoint = False
-            self.send_savepoints(statements)
+        self._overlap = None
+        if not self._has_call_savepoint:
+            return
+
+        self._has_call_savepoint = False
+        if keep:
+            with self._on_savepoints():
+                self.link.keep_call(self._preparation)
+        else:
+            self.send_savepoints(["rollback to savepoint vow_call", "release savepoint vow_call"])
 
     def prepare(self) -> None:
         """Prepares the branch, and gives up the connection. After a failure, the branch is left to recovery."""

@@ -10,6 +10,7 @@ from .._locks import Locks
 from .._session import Coordinator, Settings
 from .._threads import EventLoop
 from .commands import Commands
+from .holders import Holders
 from .outcomes import Outcomes
 from .recovery import Recovery
 from .registered import ServedPaths
@@ -34,6 +35,7 @@ class Runtime:
         self.locks = Locks(self.coordinator)
         self.outcomes = Outcomes(self.coordinator)
         self.served_paths = ServedPaths()
+        self.holders = Holders()
         self._reports = Reports(self.coordinator)
         self.scheduler = Scheduler(self._reports, self.outcomes)
         self.shared = SharedBranches(self.coordinator, self.scheduler, self.outcomes)

@@ -1,6 +1,6 @@
 """Branches that several calls of one transaction share, and that the coordinator has prepared at the commit.
 
-            first call            end of a call            prepare
+            first write           end of a call            prepare
     (none) ───────────▶ in use ─────────────────▶ idle ───────────────▶ prepared
                           ▲        next call        │
                           └─────────────────────────┘
@@ -36,8 +36,10 @@ _CLEANUP_THREADS = 4
 
 
 class SharedBranch(Branch):
-    def __init__(self, resource: Resource[Any], preparation: Preparation) -> None:
-        super().__init__(resource, preparation, work=None)
+    def __init__(self, resource: Resource[Any], xid: str) -> None:
+        super().__init__(resource, Preparation.random(xid, branch_name(_SHARED_PATH, resource.name)), work=None)
+        self.is_new = True  # it is not in the table yet, and belongs to the request that has begun it
+        self.holder = ""
         self.enlistment = 1 + secrets.randbelow((1 << 63) - 1)
         self.paths: set[int] = set()  # of the calls that it has served
         self.in_use = False
@@ -54,18 +56,20 @@ class SharedBranches:
         self._changed = threading.Condition()  # guards the table, `in_use` and `is_obsolete`
         self._branches: dict[tuple[str, str], SharedBranch] = {}
 
-    def take(self, xid: str, resource: Resource[Any], deadline: float) -> SharedBranch:
-        """Takes the transaction's branch, or a new one without work. The caller must put it back or remove it."""
-        name = branch_name(_SHARED_PATH, resource.name)
+    def take(self, xid: str, resource: Resource[Any]) -> SharedBranch | None:
+        """Takes the transaction's branch, if there is one. The caller must put it back or remove it."""
+        return self._take_existing(xid, branch_name(_SHARED_PATH, resource.name), resource)
+
+    def add(self, branch: SharedBranch, deadline: float) -> None:
+        """Adds a new branch, which is then taken. Fails if a concurrent request has added another."""
+        xid, name, _ = branch.preparation
         with self._changed:
-            if branch := self._take_existing(xid, name, resource):
-                return branch
-            branch = SharedBranch(resource, Preparation.random(xid, name))
-            self._branches[xid, name] = branch
+            if self._branches.setdefault((xid, name), branch) is not branch:
+                raise fail("shared_in_use", branch.database.name)
+            branch.is_new = False
             self._mark_in_use(branch)
 
         self._outcomes.watch(xid, deadline, [branch.preparation], lambda _: self._expire(branch))
-        return branch
 
     def put_back(self, branch: SharedBranch) -> None:
         with self._changed:
@@ -79,10 +83,14 @@ class SharedBranches:
         try:
             branch.roll_back_work(cause or Exception("the transaction has ended"))
         finally:
-            with self._changed:
-                del self._branches[branch.preparation.xid, branch.preparation.branch]
-                branch.is_obsolete = True
-                self._mark_idle(branch)
+            if not branch.is_new:
+                self._forget(branch)
+
+    def _forget(self, branch: SharedBranch) -> None:
+        with self._changed:
+            del self._branches[branch.preparation.xid, branch.preparation.branch]
+            branch.is_obsolete = True
+            self._mark_idle(branch)
 
     def close(self) -> None:
         """Rolls back the idle branches, and each of the others when it is put back."""

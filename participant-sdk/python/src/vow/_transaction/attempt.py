@@ -19,13 +19,14 @@ import math
 import threading
 import time
 from abc import abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future
 from contextvars import ContextVar
 from typing import Any, NoReturn
 
 from .._ambient import ambient_variable
 from .._callbacks import Callback
-from .._errors import Error, Failures, Outcome, fail, misuse, transaction_finished, verdict_error
+from .._errors import Error, Failures, Outcome, ServiceError, fail, misuse, verdict_error
 from .._names import Preparation, Xid, barrier_name, branch_name, call_path, format_context
 from .._resource.branch import Branch
 from .._resource.resource import Resource
@@ -34,7 +35,9 @@ from .._runtime.runtime import Runtime
 from .._session import Body, Session
 from .._threads import log
 from .._tracing import Span
+from .._uses import Access, CallMode, Uses, checked_call_mode
 from .call import SEATA, Call, Calls
+from .conflicts import KnownUses
 from .hooks import Hooks
 from .interface import Transaction
 from .state import State
@@ -43,7 +46,9 @@ from .state import State
 class Attempt(Transaction):
     """A transaction as the rest of the SDK sees it."""
 
-    def __init__(self, runtime: Runtime, session: Session, name: str, xid: Xid, path: int, span: Span) -> None:
+    def __init__(
+        self, runtime: Runtime, session: Session, name: str, xid: Xid, path: int, span: Span, uses: KnownUses
+    ) -> None:
         self.name = name
         self.xid = str(xid)
         self.is_registered = xid.registered
@@ -54,6 +59,7 @@ class Attempt(Transaction):
         self.loop: asyncio.AbstractEventLoop | None = None  # of an `async with` block
 
         self.calls = Calls()
+        self.uses = uses
         self.hooks = Hooks()
         self.failures = Failures()
         self.fences: set[tuple[str, int]] = set()  # the names and tokens with which its xa branches have fenced
@@ -65,6 +71,8 @@ class Attempt(Transaction):
         self._mutex = threading.RLock()  # held while a branch is added, and to leave ACTIVE
         self._branches: list[Branch] = []
         self._try_indexes = itertools.count()
+        self._has_logged_late_work = False
+        self._end = Future[None]() if runtime.coordinator.settings.defer_late_work else None
 
         span.set(xid=self.xid)
 
@@ -94,21 +102,54 @@ class Attempt(Transaction):
     def start_saga(self, request: dict[str, Any], key: str | None) -> str:
         """Adds a saga that starts if and only if the transaction commits, and returns its ID."""
 
-    def call(self, target: str = "the service", *, seata: bool = False) -> Call:
+    @property
+    def _open_branches(self) -> Sequence[Branch]:
+        return self._branches
+
+    def _open_work(self) -> dict[str, BranchWork[Any]]:
+        """Returns the work of each unprepared xa branch, by the encoded name of its resource."""
+        return {branch.database.encoded_name: branch.work for branch in self._open_branches if branch.work}
+
+    def call(self, target: str = "the service", *, seata: bool = False, mode: CallMode | None = None) -> Call:
         is_seata = seata or SEATA.get()
+        mode = checked_call_mode(mode or self.uses.mode)
         if is_seata and not self.is_registered:
             self.reject(fail("seata_needs_registered", target))
+        if mode == "shared" and self.is_registered:
+            self.reject(fail("registered_share", target))
 
-        # The names are in lowercase, as gRPC requires. With the xid of a native transaction, a Seata service rejects
-        # its writes, which it would otherwise commit alone.
+        # A failed call has rolled its shared branch back. This one would report that as retryable, and hide the cause.
+        if mode == "shared" and self.failures.first:
+            raise self.failures.first
+
+        # The names are in lowercase, as gRPC requires.
         path = call_path(self.path, next(self.calls.indexes))
-        headers = {"vow-context": format_context(self.xid, path), "tx_xid": self.xid, **self.span.traceparent()}
-        call = Call(target, headers, is_seata, self.fail)
+        headers = {"vow-context": format_context(self.xid, path), "vow-calls": mode, **self.span.traceparent()}
+        if self.is_registered:
+            headers["tx_xid"] = self.xid
+
+        call = Call(target, headers, mode, is_seata, self)
+        written = [name for name, work in self._open_work().items() if work.looks_written]
+        headers["vow-resources"] = self.uses.begin_call(call, written)
 
         # Record the call before the check. The prepare does the reverse, so one of the two fails.
         self.calls.begun.append(call)
         self.check_active("call()")
         return call
+
+    def record_response(self, call: Call, uses: Uses, has_branches: bool) -> None:
+        """Takes the uses of a completed call. Raises an error if they conflict with those of another branch."""
+        self.uses.end_call(call, call.mode, uses)
+        self.failures.effects += has_branches
+        if call.mode == "separate":
+            return
+
+        # A callback has used the resource of an open branch, and neither can see the other's writes.
+        for name, work in self._open_work().items():
+            if name in uses and work.looks_written:
+                raise fail("unshared_use", name)
+            if name in uses:
+                work.overlap(has_other_written=uses[name].access is not Access.READ)
 
     def after_commit(self, callback: Callable[[], object]) -> None:
         self.check_active("after_commit()")
@@ -118,8 +159,28 @@ class Attempt(Transaction):
     def check_active(self, what: str) -> None:
         if self.runtime.inherited:
             raise fail("used_after_fork")
-        if self._state is not State.ACTIVE:
-            raise transaction_finished(what)
+        if self._state is State.ACTIVE:
+            return
+
+        # A task that nothing awaits drops its error, while the transaction may commit without its work.
+        error = fail("late_work", what)
+        if not self._has_logged_late_work:
+            self._has_logged_late_work = True
+            log.error("'%s' [%s] has lost work: %s", self.name, self.xid, error, stack_info=True)
+        raise error
+
+    def watch_commit(self) -> Future[bool] | None:
+        """Returns whether the commit becomes visible, for late work that waits. Returns None for any other work."""
+        if self._end is None or self._state is State.ACTIVE or ENDING.get() is self:
+            return None
+
+        result = Future[bool]()
+        result.set_running_or_notify_cancel()  # the cancellation of a waiting task must not reach it
+        self._end.add_done_callback(lambda _: self._notify_of_commit(result.set_result))
+        return result
+
+    def _notify_of_commit(self, notify: Callable[[bool], None]) -> None:
+        notify(self._state is State.COMMITTED)
 
     def check_client(self, database: Resource[Any]) -> None:
         if self.runtime.registry.databases.get(database.name) is not database:
@@ -144,12 +205,18 @@ class Attempt(Transaction):
     def recorded_error(self) -> Error | None:
         """Returns the first retryable error of the SDK or a database, or else the first error of the SDK."""
         retryable = [error for error in self._errors if error.retryable]
-        return next(iter(retryable or self._errors), None)
+        return self._refusal or next(iter(retryable or self._errors), None)
+
+    @property
+    def _refusal(self) -> Error | None:
+        """The first error, if a call has failed permanently. It would recur, and may have caused the later ones."""
+        first = self._errors[0] if self._errors else None
+        return first if isinstance(first, ServiceError) and not first.retryable else None
 
     def find(self, database: Resource[Any]) -> BranchWork[Any] | None:
         """Returns the work of the database's xa branch, if it has begun. Does not block."""
         self.check_active(database.name)
-        for branch in self._branches:
+        for branch in self._open_branches:
             if branch.database is database and branch.work:
                 return branch.work
         return None
@@ -190,13 +257,12 @@ class Attempt(Transaction):
                 raise
 
     def _begin_branch(self, database: Resource[Any]) -> BranchWork[Any]:
+        self.uses.check_begin(database.encoded_name, may_share=False)
+
         preparation = Preparation.random(self.xid, branch_name(self.path, database.name))
-        work = self._new_work(database, preparation)
+        work = BranchWork(database.pools.work, database.markers, preparation, self, self.deadline)
         self._add(Branch(database, preparation, work))
         return work
-
-    def _new_work(self, database: Resource[Any], preparation: Preparation) -> BranchWork[Any]:
-        return BranchWork(database.pools.work, database.markers, preparation, self, self.deadline)
 
     def _add(self, branch: Branch) -> None:
         self.runtime.scheduler.use(branch.preparation)
@@ -232,6 +298,8 @@ class Attempt(Transaction):
             # outcome is unknown, they must stay prepared, because the transaction may have committed.
             if error is not None and self._state.may_abort:
                 error = self._abort(error)
+                if isinstance(error, Error) and error.retryable:
+                    error = self._refusal or error
             elif self._state is State.COMMITTED:
                 self._finish("commit")
             elif self._state is State.ROLLED_BACK:
@@ -249,6 +317,8 @@ class Attempt(Transaction):
         finally:
             outcome = "prepared" if self._state is State.VOTED else self.outcome
             self.span.end(outcome or "unknown", error)
+            if self._end:
+                self._end.set_result(None)
         return error
 
     def _prepare(self) -> None:
@@ -264,17 +334,20 @@ class Attempt(Transaction):
         if not self.calls.are_complete:
             raise fail("incomplete_call", self.name)
 
-        for branch in self._branches:
+        for branch in list(self._branches):
             if branch.work:
                 branch.work.revoke()
-                self._require_session()
-                self._check_deadline(branch.database, "prepare")
-                branch.prepare(self.span.child("prepare", xid=self.xid, resource=branch.database.name))
+                self._prepare_branch(branch)
 
         # This is the last moment at which an outage can fail the attempt with a known outcome.
         if self._needs_verdict:
             self._require_session()
         self._check_cancelled()
+
+    def _prepare_branch(self, branch: Branch) -> None:
+        self._require_session()
+        self._check_deadline(branch.database, "prepare")
+        branch.prepare(self.span.child("prepare", xid=self.xid, resource=branch.database.name))
 
     def _check_cancelled(self) -> None:
         if self._cancelled_until != math.inf:
@@ -391,3 +464,4 @@ class Attempt(Transaction):
 
 
 CURRENT: ContextVar[Attempt | None] = ambient_variable("vow.transaction", None)
+ENDING: ContextVar[Attempt | None] = ContextVar("vow.ending", default=None)  # the caller is in its end()

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import Callable, Iterator
 
 from .._callbacks import Callback
-from .._errors import misuse
+from .._drivers.bridge import Suspend, wait_for
+from .._errors import fail, misuse
 from .._locks import Lock
 from .._resource.work import LOCAL
 from .._snapshot.scope import SNAPSHOT
@@ -44,6 +46,32 @@ def in_transaction() -> bool:
     return CURRENT.get() is not None or bool(LOCAL.get())
 
 
+def defer_late_work(what: str, suspend: Suspend | None = None) -> None:
+    """Makes work that has outlived its transaction wait for the commit, and leave the transaction.
+
+    Does nothing unless the client has the option. Blocking code on an event loop can wait only through `suspend`.
+    """
+    attempt = CURRENT.get()
+    if attempt is None or (suspend is None and asyncio._get_running_loop()):
+        return
+
+    if commit := attempt.watch_commit():
+        _leave_committed(attempt, what, wait_for(commit, suspend) if suspend else commit.result())
+
+
+async def defer_late_task(what: str) -> None:
+    """The same as defer_late_work(), for a coroutine."""
+    attempt = CURRENT.get()
+    if attempt and (commit := attempt.watch_commit()):
+        _leave_committed(attempt, what, await asyncio.wrap_future(commit))
+
+
+def _leave_committed(attempt: Attempt, what: str, is_committed: bool) -> None:
+    if not is_committed:
+        raise fail("late_work_not_committed", what, attempt.name)
+    CURRENT.set(None)
+
+
 def after_commit(callback: Callable[[], object]) -> None:
     """Runs the callback after the current transaction has committed, or immediately if there is none.
 
@@ -55,6 +83,7 @@ def after_commit(callback: Callable[[], object]) -> None:
             orders.connection().execute("insert into purchase values (%s)", ["lamp"])
             vow.after_commit(lambda: send_confirmation("ada"))
     """
+    defer_late_work("after_commit()")
     if attempt := CURRENT.get():
         attempt.after_commit(callback)
     elif unfinished := [work for work in LOCAL.get() if not work.closed]:

@@ -10,15 +10,20 @@ from typing import Any
 from .._catalog import Code
 from .._errors import Error, describe, fail, misuse, verdict_error
 from .._names import Xid, to_json
+from .._resource.resource import Resource
+from .._resource.work import BranchWork
 from .._runtime.registered import begin_registered
 from .._runtime.runtime import Runtime
 from .._sagas import check_size
 from .._session import Coordinator, Session
 from .._tracing import Span
+from .._uses import checked_call_mode
 from .attempt import Attempt
+from .conflicts import KnownUses
 from .interface import Options
 from .state import State
 
+DEFAULT_TIMEOUT = 60
 _MAX_WAIT = 3600  # the coordinator rejects a longer wait
 _FIRST_WAIT = 0.1  # for the branches, in the first commit request; the outcome is unknown until it ends
 _ROLLBACK_POLL = 1  # the seconds for which the leader holds each request for a registered rollback
@@ -44,12 +49,15 @@ class Initiator(Attempt):
         begin = begin_registered if options.get("registered") else _begin_native
         try:
             runtime.check_open()
-            session, xid = begin(runtime.coordinator, display_name, options.get("timeout", 60))
+            mode = checked_call_mode(options.get("calls", "single"))
+            if mode == "shared" and options.get("registered"):
+                raise fail("registered_share", f"'{name}'")
+            session, xid = begin(runtime.coordinator, display_name, options.get("timeout", DEFAULT_TIMEOUT))
         except BaseException as error:
             span.end("rolled_back", error)
             raise
 
-        super().__init__(runtime, session, name, xid, path=0, span=span)
+        super().__init__(runtime, session, name, xid, path=0, span=span, uses=KnownUses(mode, {}))
         self.may_retry = False  # true if another attempt follows a retryable error
         self._session = session  # that has issued the xid
         self._timeout = xid.timeout_s
@@ -90,6 +98,10 @@ class Initiator(Attempt):
 
             # The first saga has the xid as its ID, and the others add their index.
             return self.xid if len(self._sagas) == 1 else f"{self.xid}.{len(self._sagas) - 1}"
+
+    def _begin_branch(self, database: Resource[Any]) -> BranchWork[Any]:
+        database.require_prepare()
+        return super()._begin_branch(database)
 
     def _prepare(self) -> None:
         super()._prepare()
@@ -182,8 +194,9 @@ class Initiator(Attempt):
             return {"verdict": "unknown"}
 
     def _ended(self, error: BaseException | None) -> BaseException | None:
-        if error is not None and self.is_registered and self.outcome == "rolled_back":
-            return self._roll_back_registered(error)
+        must_wait = error is not None and (self.is_registered or (is_retried(error) and self._has_reservations))
+        if error is not None and must_wait and self.outcome == "rolled_back":
+            return self._roll_back_and_wait(error)
 
         if error is not None:
             # Notify the leader, because the called services may have voted, and would otherwise hold their
@@ -199,21 +212,32 @@ class Initiator(Attempt):
             self._await_completion()
         return None
 
-    def _roll_back_registered(self, error: BaseException) -> BaseException:
+    @property
+    def _has_own_reservations(self) -> bool:
+        return any(branch.prepared and branch.preparation.is_barrier for branch in self._branches)
+
+    @property
+    def _has_reservations(self) -> bool:
+        """True if the try of a tcc branch may not have been cancelled yet."""
+        return self._has_own_reservations or any(name.startswith("-") for name, _ in self.calls.branches())
+
+    def _roll_back_and_wait(self, error: BaseException) -> BaseException:
         """Requests the rollback, and waits until it has finished. Returns the error for the caller."""
         if not isinstance(error, Exception):  # an interrupt or a cancellation must not wait
             self._request_rollback(describe(error))
             return error
 
-        # AT writes stay visible and locked until they are undone, so another attempt must not begin earlier.
+        # The writes of AT and tcc branches stay visible until they are undone, so no attempt may begin earlier.
         will_retry = self.may_retry and is_retried(error)
         response = self._await_rollback(describe(error), self._timeout if will_retry else self._completion_timeout)
         is_undone = response["verdict"] == "rolled_back" and not response.get("unfinished")
+        if not self.is_registered and self._state is State.ABORTED:  # the coordinator knows no own branch
+            is_undone = is_undone and not self._has_own_reservations
 
         if response["verdict"] == "committed":
             self._record_contradiction()
             failure = fail("committed_by_other", self.name, describe(error))
-        elif will_retry and not is_undone:
+        elif is_retried(error) and not is_undone:
             failure = fail("rollback_unfinished", self.name, describe(error))
         else:
             return error

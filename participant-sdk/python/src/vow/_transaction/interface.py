@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import TypedDict
 
 from .._errors import Outcome
+from .._uses import CallMode
 from .call import Call
 
 
@@ -14,7 +15,8 @@ class Options(TypedDict, total=False):
     """The keyword arguments of a transaction. Durations are seconds."""
 
     timeout: float  # limits one attempt; 60
-    max_attempts: int  # 12
+    max_attempts: int  # with more than 1, the function runs again after a transient failure, until `timeout` has passed
+    calls: CallMode  # "shared" or "separate" lets a call use a database that an earlier one has written; "single"
     labels: Mapping[str, object]
     outcome_timeout: float  # the time after the deadline for which a lost outcome is queried; 30
     completion_timeout: float  # for which a commit waits until the branches of other services are visible; 5
@@ -40,10 +42,11 @@ class Transaction(ABC):
         """The seconds until the deadline."""
 
     @abstractmethod
-    def call(self, target: str = "the service", *, seata: bool = False) -> Call:
+    def call(self, target: str = "the service", *, seata: bool = False, mode: CallMode | None = None) -> Call:
         """Begins a request to another service, for protocols that have no ready-made helper. Errors name `target`.
 
-        `seata` marks a service that runs Seata's client, and needs a registered transaction.
+        `seata` marks a service that runs Seata's client, and needs a registered transaction. `mode` replaces the
+        transaction's option `calls`. Complete each shared call before you begin the next.
 
         Example::
 

@@ -3,42 +3,77 @@
 from __future__ import annotations
 
 import time
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
 
 from .._errors import Error, fail, misuse, verdict_error
 from .._names import Xid, branch_name, format_branches
+from .._resource.branch import Branch
 from .._resource.resource import Resource
 from .._resource.work import BranchWork
+from .._runtime.holders import Instance
 from .._runtime.runtime import Runtime
 from .._runtime.shared import RECEIPT_ENLISTMENT, SharedBranch
 from .._session import Session
 from .._threads import log
 from .._tracing import Span
+from .._uses import Access, Inherited, Use
 from .attempt import CURRENT, Attempt
+from .conflicts import KnownUses
 from .state import State
 
 _CALLBACK_THREADS = 16
 _OUTCOME_TIMEOUT = 30  # the seconds after the deadline for which callbacks await the outcome
 _OVERLOAD_PAUSE = 0.05  # before a refused vote is repeated
+_SHARED_POOL_WAIT = 2  # two transactions can each keep a connection of the pool for which the other waits
+_HAS_ONLY_READ = Exception("the branch has no work to keep")
 
 
 class ExpectedError(Exception):
     """The cause of a rollback after which the caller may continue its transaction."""
 
 
+class HiddenFailure(Exception):
+    """The cause of a rollback that the response reports with a 2xx, which a Seata caller takes for a success."""
+
+
+class Incoming(NamedTuple):
+    """A request that carries a transaction."""
+
+    xid: Xid
+    path: int
+    inherited: Inherited
+    share: bool | None  # the option of its route
+    instance: Instance
+
+    @property
+    def shares(self) -> bool:
+        if self.inherited.mode is None:
+            return bool(self.share)
+        return self.inherited.mode == "shared" and self.share is not False
+
+
 class Participant(Attempt):
     """The part of a caller's transaction that one request to this service executes."""
 
-    def __init__(
-        self, runtime: Runtime, session: Session, name: str, xid: Xid, path: int, span: Span, share: bool
-    ) -> None:
-        super().__init__(runtime, session, name, xid, path, span)
-        self._share = share
-        self._shared: list[SharedBranch] = []  # that this request has taken
+    def __init__(self, runtime: Runtime, session: Session, name: str, request: Incoming, span: Span) -> None:
+        uses = KnownUses(request.inherited.mode or "single", request.inherited.uses)
+        super().__init__(runtime, session, name, request.xid, request.path, span, uses)
+        self._incoming = request
+        self._shared: list[SharedBranch] = []  # that this request has taken or begun
 
     @property
     def is_used(self) -> bool:
         return super().is_used or bool(self._shared)
+
+    @property
+    def _open_branches(self) -> Sequence[Branch]:
+        return [*self._branches, *self._shared]
+
+    @property
+    def _awaits_commit(self) -> bool:
+        """True if the request needs the outcome. Its caller sends no commit unless the transaction has a branch."""
+        return bool(self.hooks.callbacks) or self.runtime.coordinator.settings.defer_late_work
 
     def admit(self) -> None:
         """Rejects a duplicate request of a registered transaction, and rolls the transaction back."""
@@ -59,36 +94,30 @@ class Participant(Attempt):
         remedy = "start it in the initiator, or with vow.after_commit()"
         raise misuse("a called service cannot start a saga in its caller's transaction", remedy)
 
-    def find(self, database: Resource[Any]) -> BranchWork[Any] | None:
-        own = super().find(database)
-        return own or next((branch.work for branch in self._shared if branch.database is database), None)
-
     def _begin_branch(self, database: Resource[Any]) -> BranchWork[Any]:
-        if not self._share:
+        if not self._incoming.shares:
             return super()._begin_branch(database)
 
-        self._send_enlistment(database, self._receipt(database), RECEIPT_ENLISTMENT)
+        self.uses.check_begin(database.encoded_name, may_share=True)
+        branch = self.runtime.shared.take(self.xid, database) or self._begin_shared(database)
 
         # Leave the branch unchanged for a duplicate or late request, because the transaction may still commit.
-        table = self.runtime.shared
-        branch = table.take(self.xid, database, self.deadline)
-        if self.path in branch.paths or branch.prepared:
-            table.put_back(branch)
+        if self.path in branch.paths or branch.work is None:
+            self.runtime.shared.put_back(branch)
             raise fail("duplicate_call", database.name)
 
-        # The enlistment fails if another process has the branch. A statement here would not see that work.
-        try:
-            if branch.work is None:
-                self._send_enlistment(database, branch.preparation.branch, branch.enlistment)
-                branch.work = self._new_work(database, branch.preparation)
-            branch.work.begin_call(self)
-        except BaseException as error:
-            table.remove(branch, error)
-            raise
-
-        branch.paths.add(self.path)
         self._shared.append(branch)
+        branch.work.begin_call(self)
         return branch.work
+
+    def _begin_shared(self, database: Resource[Any]) -> SharedBranch:
+        if self.uses.is_shared(database.encoded_name):
+            raise fail("shared_branch_unreachable", database.name, "the call has reached a process that lacks it")
+
+        branch = SharedBranch(database, self.xid)
+        pool = database.pools.work
+        branch.work = BranchWork(pool, database.markers, branch.preparation, self, self.deadline, _SHARED_POOL_WAIT)
+        return branch
 
     def _receipt(self, database: Resource[Any]) -> str:
         return branch_name(self.path, database.name)
@@ -101,24 +130,70 @@ class Participant(Attempt):
         if response["verdict"] != "accepted":
             raise verdict_error(self.name, response, "rolled_back")
 
+    def _prepare_branch(self, branch: Branch) -> None:
+        has_only_read = branch.work is not None and branch.work.end_as_read()
+        self.uses.add_own(branch.database.encoded_name, Use(Access.READ if has_only_read else Access.WRITTEN))
+
+        if has_only_read and not self._awaits_commit:
+            branch.roll_back_work(_HAS_ONLY_READ)
+            self._branches.remove(branch)
+            self.runtime.scheduler.release(branch.preparation)
+        else:
+            branch.database.require_prepare()
+            super()._prepare_branch(branch)
+
     def _end_shared_calls(self, keep: bool) -> None:
-        for branch in self._shared:
-            if branch.work:
+        """Keeps or reverts the request's work in each shared branch, and enlists those that remain."""
+        for branch in list(self._shared):
+            if self._is_dispensable(branch, keep):
+                self._shared.remove(branch)
+                self.runtime.shared.remove(branch, _HAS_ONLY_READ)
+                self.uses.add_own(branch.database.encoded_name, Use(Access.READ))
+            elif branch.work:
                 branch.work.end_call(keep)
+                self._enlist_shared(branch)
+
+    def _is_dispensable(self, branch: SharedBranch, keep: bool) -> bool:
+        # A request without a mode lists no uses, so only the enlistment shows that another process has the branch.
+        if not branch.is_new or self._incoming.inherited.mode is None:
+            return False
+        return not keep or (not self._awaits_commit and branch.work is not None and branch.work.end_as_read())
+
+    def _enlist_shared(self, branch: SharedBranch) -> None:
+        database = branch.database
+        branch.paths.add(self.path)
+
+        if branch.is_new:
+            database.require_prepare()
+            branch.holder = self.runtime.holders.describe(self.xid, database, self._incoming.instance)
+            self.runtime.shared.add(branch, self.deadline)
+            self._send_enlistment(database, branch.preparation.branch, branch.enlistment)
+
+        self._send_enlistment(database, self._receipt(database), RECEIPT_ENLISTMENT)
+        self.uses.add_own(database.encoded_name, Use(Access.SHARED, branch.holder))
+
+    def _list_in_response(self, preparations: list[tuple[str, int]]) -> None:
+        self.response_headers["vow-branches"] = format_branches(preparations + self._shared_names())
+        self.response_headers["vow-resources"] = self.uses.response_header()
 
     def _prepare(self) -> None:
         super()._prepare()
         self._end_shared_calls(keep=True)
 
     def _abort(self, error: BaseException) -> BaseException:
+        reverted = [branch.database.encoded_name for branch in self._branches if branch.work]
         result = super()._abort(error)
 
         # The caller can continue only if nothing remains of the request, and a nested call may have voted.
         is_clean = not self.calls.begun and not self.recorded_error()
-        if isinstance(error, ExpectedError) and is_clean:
+        is_refused = self.is_registered and isinstance(error, HiddenFailure)
+        if isinstance(error, ExpectedError) and is_clean and not is_refused:
+            for name in reverted:
+                self.uses.add_own(name, Use(Access.READ))
+
             try:
                 self._end_shared_calls(keep=False)
-                self.response_headers["vow-branches"] = format_branches(self._shared_names())
+                self._list_in_response([])
             except Error as failure:
                 # The caller cannot continue, and would take the handler's response for the final result.
                 return failure
@@ -146,7 +221,7 @@ class Participant(Attempt):
 
     def _decide(self) -> None:
         self._send_votes()
-        self.response_headers["vow-branches"] = format_branches(self._preparations() + self._shared_names())
+        self._list_in_response(self._preparations())
         self._record_acceptance()
 
         # Watch before the branches are released, because their commands may follow immediately.
@@ -162,7 +237,7 @@ class Participant(Attempt):
         # A Seata caller may ignore the failure, and its commit would cover the part of the request that has voted.
         if error is not None and self.is_registered:
             has_voted = any(branch.is_registered for branch in self._branches)
-            if has_voted or self.calls.begun or self.calls.has_other_votes:
+            if has_voted or self.calls.begun or self.calls.has_other_votes or isinstance(error, HiddenFailure):
                 self._refuse()
         return error
 
@@ -199,6 +274,12 @@ class Participant(Attempt):
             if response["verdict"] != "overloaded" or time.monotonic() >= self._vote_deadline:
                 return response
             time.sleep(_OVERLOAD_PAUSE)
+
+    def _notify_of_commit(self, notify: Callable[[bool], None]) -> None:
+        if self._state is State.VOTED:
+            self.runtime.outcomes.watch(self.xid, self.deadline + _OUTCOME_TIMEOUT, (), notify)
+        else:
+            notify(False)
 
     def _on_outcome(self, committed: bool) -> None:
         def run_callbacks() -> None:

@@ -5,26 +5,53 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import inspect
+import sys
+import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
-from typing import Literal, TypeVar, get_args
+from typing import Any, Literal, TypeVar, get_args
 
 from .._callbacks import Callback
 from .._errors import Error, fail, misuse, verdict_error
 from .._names import find_context, format_labels
+from .._runtime.holders import Instance
 from .._runtime.runtime import Runtime
 from .._sagas import reject_in_saga
+from .._steps import finished
 from .._threads import backoff, log, outlast_cancellation
 from .._tracing import Span
-from .attempt import CURRENT, Attempt
-from .context import reject_in_local, reject_in_snapshot
-from .initiator import Initiator, is_retried
+from .._uses import Inherited
+from .attempt import CURRENT, ENDING, Attempt
+from .context import defer_late_work, reject_in_local, reject_in_snapshot
+from .initiator import DEFAULT_TIMEOUT, Initiator, is_retried
 from .interface import Options, Transaction
-from .participant import Participant
+from .participant import Incoming, Participant
 
 T = TypeVar("T")
 Mode = Literal["supports", "required", "mandatory"]
 _ASYNC_THREADS = 64  # for the begins of asyncio tasks, and as many for their commits
+_RESPONSE_CLASSES = {
+    "starlette.responses": "Response",
+    "werkzeug.sansio.response": "Response",
+    "django.http.response": "HttpResponseBase",
+}
+
+
+class ErrorResponse(Exception):
+    """Ends a transaction whose function has returned a response with an error status."""
+
+    def __init__(self, response: Any) -> None:
+        super().__init__(f"the function has returned the status {response.status_code}")
+        self.response = response
+
+
+def successful(result: T) -> T:
+    """Returns the result of a transaction's function, unless it stands for a failure or for unfinished work."""
+    for module, name in _RESPONSE_CLASSES.items():
+        kind = getattr(sys.modules.get(module), name, None)
+        if kind and isinstance(result, kind) and result.status_code >= 400:
+            raise ErrorResponse(result)
+    return finished(result)
 
 
 class Scope:
@@ -80,7 +107,10 @@ class Scope:
     def _leave(self, error: BaseException | None) -> bool:
         """Returns true if the block has begun the transaction, and must end it."""
         if self._outer:
-            if error:
+            if isinstance(error, ErrorResponse):  # the outer function may still return that response
+                obstacle = misuse(f"a nested transaction has failed: {error}", "let its failure end the transaction")
+                self._outer.failures.obstacles.append(obstacle)
+            elif error:
                 self._outer.fail(error)
             return False
 
@@ -106,9 +136,11 @@ class Scope:
         # Flushing a session may run application code, which needs the transaction.
         previous = CURRENT.get()
         CURRENT.set(self._attempt)
+        ending = ENDING.set(self._attempt)
         try:
             result = self._attempt.end(error)
         finally:
+            ENDING.reset(ending)
             CURRENT.set(previous)
 
         if result is not None and (result is not error or isinstance(result, Error)):
@@ -145,6 +177,7 @@ def _enclosing(runtime: Runtime) -> Attempt | None:
     reject_in_local("a transaction")
     reject_in_snapshot("a transaction")
     reject_in_saga("a transaction")
+    defer_late_work("a nested transaction")
     outer = CURRENT.get()
     if outer is None or outer.runtime is not runtime or outer.outcome == "committed":
         return None
@@ -161,6 +194,7 @@ def check_mode(mode: Mode) -> None:
 
 def runs_in_transaction(name: str, mode: Mode) -> bool:
     """Returns true if a function in this mode joins or begins a transaction."""
+    defer_late_work(f"'{name}'")
     outer = CURRENT.get()
     if outer is not None and outer.outcome != "committed":
         return True
@@ -206,7 +240,9 @@ class Attempts:
         self._options = options
         self._labels = _labels(options)
         self._outer = _enclosing(runtime)
-        self._left = 1 if self._outer else options.get("max_attempts", 12)
+        default_attempts = 1 if first_attempt is Initiator else 2  # a test's check rolls the first one back
+        self._left = 1 if self._outer else options.get("max_attempts", default_attempts)
+        self._retry_until = time.monotonic() + options.get("timeout", DEFAULT_TIMEOUT)
         self._delays = backoff(0.01, 2)
         self._last: Initiator | None = None
         self._retry_of: list[str] = []
@@ -247,28 +283,41 @@ class Attempts:
         if self._left <= 0 or not is_retried(error) or not rolled_back:
             raise error
 
+        # The limit also rules out a retry after an exceeded deadline, which would only take as long again.
+        delay = next(self._delays)
+        if time.monotonic() + delay >= self._retry_until:
+            raise error
+
         log.info("retrying '%s' after %s", self._name, error)
-        return next(self._delays)
+        return delay
 
 
-def serve(runtime: Runtime, name: str, headers: Mapping[str, str], share: bool) -> Scope:
-    headers = {key.lower(): value for key, value in headers.items()}
+def parse_request(name: str, headers: Mapping[str, str], share: bool | None, instance: Instance) -> Incoming:
+    """Reads headers with names in lowercase. Raises VOW-5008, which names the handler."""
     xid, path = find_context(name, headers)
+    try:
+        return Incoming(xid, path, Inherited.parse(headers), share, instance)
+    except ValueError as error:
+        raise fail("bad_context", name) from error
+
+
+def serve(runtime: Runtime, name: str, request: Incoming, traceparent: str | None) -> Scope:
+    xid = request.xid
 
     def join() -> Attempt:
         runtime.check_open()
         reject_in_local("a served call")
         reject_in_snapshot("a served call")
-        if xid.registered and share:
-            raise fail("registered_share", name)
+        if xid.registered and (request.shares or request.inherited.mode == "shared"):
+            raise fail("registered_share", f"'{name}'")
 
         # The session identifies the cluster, and converts the xid's deadline to the local clock.
         session = runtime.coordinator.require(name, xid.timeout_s)
         if xid.cluster_id != session.cluster_id:
             raise verdict_error(name, {"verdict": "wrong_cluster"}, "rolled_back")
 
-        span = Span.start("serve", headers.get("traceparent"), name=name)
-        participant = Participant(runtime, session, name, xid, path, span, share)
+        span = Span.start("serve", traceparent, name=name)
+        participant = Participant(runtime, session, name, request, span)
         if xid.registered:
             participant.admit()
         return participant

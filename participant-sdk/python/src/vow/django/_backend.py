@@ -21,7 +21,7 @@ from django.utils.asyncio import async_unsafe
 from .._ambient import without_transaction
 from .._callbacks import thread_states
 from .._errors import misuse
-from ..adapter import Loan, Session, in_transaction, reject
+from ..adapter import Loan, Session, defer_late_work, in_transaction, reject
 from ._databases import close_database, database
 from ._replicas import db_for_read
 from ._tenants import capture_tenants, forget_search_path
@@ -80,6 +80,7 @@ class Wrapper(BaseDatabaseWrapper):  # type: ignore[misc]
             super().connect()
 
     def ensure_connection(self) -> None:
+        defer_late_work(f"the database '{self.alias}'")
         if in_transaction():
             self._join()
             return

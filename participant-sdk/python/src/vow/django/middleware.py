@@ -11,12 +11,15 @@ from asgiref.sync import iscoroutinefunction, markcoroutinefunction, sync_to_asy
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.core.handlers.asgi import ASGIRequest
+from django.core.handlers.base import BaseHandler
 from django.http import HttpRequest, HttpResponse
 from django.urls import Resolver404, get_resolver
 from django.utils.module_loading import import_string
 
+from .._errors import Error
 from .._names import SEATA_HEADERS
-from .._propagation.headers import asgi_has_context, asgi_headers, wsgi_has_context
+from .._propagation.failures import watch_exception_handler
+from .._propagation.headers import asgi_has_context, asgi_headers, without_compression, wsgi_has_context
 from .._propagation.middleware import MAX_BODY, Body, Exchange, Response, Service
 from .._propagation.routes import Request, Route, RouteOptions, declared_route, is_any_declared
 from .._transaction.context import forget_ended_attempt
@@ -54,6 +57,7 @@ class VowMiddleware:
         self._is_async = iscoroutinefunction(get_response)
         if self._is_async:
             markcoroutinefunction(self)
+        watch_exception_handler(BaseHandler, "process_exception_by_middleware")
 
     def __call__(self, request: HttpRequest) -> Any:
         if self._is_async:
@@ -67,7 +71,7 @@ class VowMiddleware:
             response = self._get_response(_for_attempt(request, exchange))
             return _buffer(response, exchange.new_body())
 
-        return _to_django(exchange.run(attempt))
+        return _to_django(_rejection(exchange) or exchange.run(attempt, _body(request, exchange)))
 
     async def _call_async(self, request: HttpRequest) -> Any:
         forget_ended_attempt()
@@ -79,7 +83,7 @@ class VowMiddleware:
             response = await self._get_response(_for_attempt(request, exchange))
             return await _buffer_async(response, exchange.new_body())
 
-        return _to_django(await exchange.run_async(attempt))
+        return _to_django(_rejection(exchange) or await exchange.run_async(attempt, _body(request, exchange)))
 
     def _exchange(self, request: HttpRequest) -> Exchange | None:
         route = _find_route(request)
@@ -94,7 +98,21 @@ class VowMiddleware:
             headers.update((name, value) for name, value in asgi_headers(scope).items() if name in SEATA_HEADERS)
 
         peer = request.META.get("REMOTE_ADDR", "")
-        return Exchange(self._service, Request(request.method or "", request.path, headers, peer, request), route)
+        without_compression(request.META)
+        described = Request(request.method or "", request.path, headers, peer, request)
+        return Exchange(self._service, described, route, scope or request.META)
+
+
+def _rejection(exchange: Exchange) -> Response | None:
+    try:
+        exchange.admit()
+    except Error as error:
+        return exchange.failure(error)
+    return None
+
+
+def _body(request: HttpRequest, exchange: Exchange) -> bytes:
+    return request.body if exchange.needs_body else b""
 
 
 def _find_route(request: HttpRequest) -> Route | None:
@@ -111,7 +129,7 @@ def _find_route(request: HttpRequest) -> Route | None:
 
 def _for_attempt(request: HttpRequest, exchange: Exchange) -> HttpRequest:
     """Returns a copy of a request that may be retried, because the application consumes and changes it."""
-    if not exchange.may_retry:
+    if not exchange.needs_body:
         return request
 
     # Django buffers the body, up to DATA_UPLOAD_MAX_MEMORY_SIZE, but has no public way to read it again.
@@ -127,7 +145,10 @@ def _buffer(response: Any, body: Body) -> Response:
         body.append(chunk)
     if response.streaming:
         response.streaming_content = body.chunks
-    return Response(response.status_code, list(response.items()), body.chunks, response)
+
+    # Django REST framework handles a view's exceptions itself, and marks the response.
+    is_from_exception = getattr(response, "exception", False) is True
+    return Response(response.status_code, list(response.items()), body.chunks, response, is_from_exception)
 
 
 async def _buffer_async(response: Any, body: Body) -> Response:
@@ -150,13 +171,25 @@ async def _buffer_async(response: Any, body: Body) -> Response:
 
 def _to_django(response: Response) -> Any:
     if response.native is None:
-        return HttpResponse(b"".join(response.chunks), status=response.status, headers=dict(response.headers))
+        return _new_response(response)
 
     # The exchange changes only these headers.
     headers = {name.lower(): value for name, value in response.headers}
-    if "location" not in headers:
-        del response.native["Location"]
-    del response.native["vow-branches"]
-    if branches := headers.get("vow-branches"):
-        response.native["vow-branches"] = branches
+    for name in ("location", "cache-control", "vow-branches", "vow-resources", "vow-failed"):
+        if name in headers:
+            response.native[name] = headers[name]
+        else:
+            del response.native[name]
     return response.native
+
+
+def _new_response(response: Response) -> HttpResponse:
+    result = HttpResponse(b"".join(response.chunks), status=response.status)
+    del result["Content-Type"]
+
+    for name, value in response.headers:
+        if name.lower() == "set-cookie":
+            result.cookies.load(value)
+        else:
+            result[name] = f"{result[name]}, {value}" if name in result else value
+    return result

@@ -37,9 +37,9 @@ def pid():
     return [os.getpid()]
 
 asgi = fastapi.FastAPI()
-asgi.add_middleware(vow.asgi.VowMiddleware, client=client, trusted=lambda _: True, share=True)
+asgi.add_middleware(vow.asgi.VowMiddleware, client=client, trusted=lambda _: True)
 wsgi = flask.Flask("service")
-wsgi.wsgi_app = vow.wsgi.VowMiddleware(wsgi.wsgi_app, client, trusted=lambda _: True, share=True)
+wsgi.wsgi_app = vow.wsgi.VowMiddleware(wsgi.wsgi_app, client, trusted=lambda _: True)
 for app, path in ((asgi, "/{number}"), (wsgi, "/<int:number>")):
     app.post(path)(create)
     app.get(path)(get)
@@ -78,16 +78,16 @@ def url(request, bank, node, tmp_path):
 
 
 def test_create_then_get_reaches_one_worker(bank, url):
-    """A call that reaches another worker fails, and these transactions have only one attempt."""
-    sticky = {"sticky_hosts": ["127.0.0.1"]}
+    """A call that reaches another worker fails, because all workers have one address."""
+    shared = {"shared_hosts": ["127.0.0.1"]}
 
-    @bank.client.transactional(max_attempts=1)
+    @bank.client.transactional
     def create_then_get(http, number):
         [worker] = http.post(f"{url}{number}").json()
         assert http.get(f"{url}{number}").json() == [worker, 1]
         return worker
 
-    @bank.client.transactional(max_attempts=1)
+    @bank.client.transactional
     async def create_then_get_twice(http, number):
         [worker] = (await http.post(f"{url}{number}")).json()
         responses = await asyncio.gather(http.get(f"{url}{number}"), http.get(f"{url}{number}"))
@@ -95,12 +95,12 @@ def test_create_then_get_reaches_one_worker(bank, url):
         return worker
 
     async def run_tasks():
-        async with httpx.AsyncClient(transport=AsyncTransport(**sticky), timeout=60) as http:
+        async with httpx.AsyncClient(transport=AsyncTransport(**shared), timeout=60) as http:
             for start in range(300, 300 + TRANSACTIONS, 8):
                 workers.update(await asyncio.gather(*(create_then_get_twice(http, start + i) for i in range(8))))
 
     workers = set()
-    for start, http in ((100, http_client(**sticky)), (200, vow.requests.Session(**sticky))):
+    for start, http in ((100, http_client(**shared)), (200, vow.requests.Session(**shared))):
         with http, vow.ContextExecutor(8) as threads:
             workers.update(threads.map(create_then_get, [http] * TRANSACTIONS, range(start, start + TRANSACTIONS)))
     asyncio.run(run_tasks())
