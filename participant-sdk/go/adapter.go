@@ -35,6 +35,7 @@ func NewResource(c *Client, name string, source adapter.Pools, options DBOptions
 		HasPhaseTwoDSN: options.PhaseTwoDSN != "",
 	})
 	r := &Resource{process: c.process, name: name, options: options, dsnError: source.DSNError, db: db}
+	r.escapedName = wire.EscapeName(name)
 
 	if err := r.start(c); err != nil {
 		c.log.Error("the database cannot take part in transactions", "resource", name, "error", err)

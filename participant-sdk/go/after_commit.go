@@ -3,12 +3,9 @@ package vow
 import (
 	"context"
 	"slices"
-	"time"
 
-	"vow.invalid/vow/internal/async"
 	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/errs"
-	"vow.invalid/vow/internal/session"
 )
 
 // AfterCommit arranges for fn to run once the transaction in ctx has committed, for example to invalidate a
@@ -25,6 +22,9 @@ import (
 // returns its error.
 func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
 	const what = "vow.AfterCommit"
+	if err := awaitIfLate(ctx, what); err != nil {
+		return err
+	}
 
 	switch scope := scopeOf(ctx).(type) {
 	case outside:
@@ -82,32 +82,13 @@ func (t *transaction) runCallbacks(ctx context.Context) {
 	}
 }
 
-// runCallbacksLater runs the callbacks of a called service if its transaction commits. It polls the outcome,
-// because the commands for the service's branches may go to another process.
+// runCallbacksLater runs the callbacks of a called service if its transaction commits.
 func (t *transaction) runCallbacksLater(ctx context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(t.process.ctx, cancel)()
 
-	committed := false
-	giveUp := t.deadline.Add(defaultOutcomeTimeout)
-	for polls := 0; time.Now().Before(giveUp); polls++ {
-		if !async.Sleep(ctx, async.Backoff(polls, session.RetryPause, time.Second)) {
-			return
-		}
-		v := t.process.cluster.PeekOutcome(ctx, t.xid)
-
-		// Like the initiator, wait a little for the branches, so that the callbacks see their changes.
-		if v.Verdict == "committed" && !committed {
-			committed = true
-			giveUp = time.Now().Add(confirmTimeout)
-		}
-		if v.IsOutcome() && (!committed || v.Unfinished == 0) {
-			break
-		}
-	}
-
-	if committed {
+	if t.awaitCommit(ctx) {
 		t.runCallbacks(ctx)
 	}
 }

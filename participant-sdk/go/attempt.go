@@ -24,7 +24,7 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 		t.stopWork(cancel)
 		t.releaseBranches(ctx, err)
 		err = t.explain(err)
-		if err != nil && t.registered {
+		if err != nil {
 			err = t.abort(ctx, err)
 		}
 		err = errs.WithXID(err, t.xid)
@@ -39,15 +39,21 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	failure := t.classify(work, callInside(ctx, work, fn))
 	t.stopWork(cancel)
 	if failure != nil {
-		return t.revealEscape(failure)
+		return t.revealEscape(t.preferRefusal(failure))
 	}
 
 	// An operation that failed prevents the commit even if fn has ignored its error.
 	if t.failure != nil {
-		return t.blameTransient(ctx, t.failure)
+		return t.preferRefusal(t.blameTransient(ctx, t.failure))
 	}
 	if err := t.checkEnclosing(); err != nil {
 		return t.blameTransient(ctx, err)
+	}
+
+	if t.initiator == nil {
+		if err := t.releaseReads(ctx); err != nil {
+			return t.blameTransient(ctx, err)
+		}
 	}
 
 	// Prepare nothing without a session, because its locks would stay for the whole outage.
@@ -75,6 +81,23 @@ func (t *transaction) checkReachable(ctx context.Context) error {
 		_, err = t.process.awaitSession(ctx, t.name, max(time.Until(t.deadline), session.CallTimeout))
 	}
 	return cmp.Or(t.checkCancelled(ctx), err)
+}
+
+// abort keeps the work of a failed attempt or request from committing, and returns the error to report. The own
+// branches must have been released, because the leader's commands for them would wait for that.
+func (t *transaction) abort(ctx context.Context, failure error) error {
+	if t.initiator != nil {
+		return t.abortAttempt(ctx, failure)
+	}
+
+	// A request without any effect leaves a registered transaction open, so that its caller can continue without it.
+	// But a Seata caller takes any 2xx for a success, and outer middleware may turn a panic into one.
+	mayHaveWork := t.mayHaveRegistered.Load() || t.calls > 0 || t.relayed
+	mayLookSuccessful := isMarkedFailure(failure) || failure == errPanicked
+	if t.registered && (mayHaveWork || mayLookSuccessful) {
+		t.refuse(ctx)
+	}
+	return failure
 }
 
 // releaseBranches ends the use of all branches. After a failure before the vote, it rolls them back first.

@@ -16,6 +16,7 @@ type branch struct {
 	wire.BranchID
 	resource      *Resource
 	released      bool
+	isFinished    bool // this process has committed or rolled it back
 	isFromListing bool // recovery found it, so it may belong to another resource
 
 	active *database.Branch // of an xa branch that this process began, until its prepare
@@ -26,8 +27,8 @@ type branch struct {
 func (b *branch) isActive() bool { return b.active != nil }
 
 // begin starts an xa branch, and claims it, so that recovery leaves it alone once it is prepared.
-func (b *branch) begin(ctx context.Context, deadline time.Time) (err error) {
-	b.active, err = b.resource.db.BeginBranch(ctx, b.BranchID, deadline)
+func (b *branch) begin(ctx context.Context, deadline time.Time, role database.Role) (err error) {
+	b.active, err = b.resource.db.BeginBranch(ctx, b.BranchID, deadline, role)
 	if err != nil {
 		return err
 	}
@@ -65,6 +66,7 @@ func (b *branch) release(finishedBy wire.Action) {
 		return
 	}
 	b.released = true
+	b.isFinished = finishedBy != unfinished
 
 	waiter := b.resource.process.branches.release(b.BranchID.String(), finishedBy)
 	if waiter != nil && finishedBy == unfinished {

@@ -22,25 +22,6 @@ func localOf(ctx context.Context) *local {
 	return l
 }
 
-// Local runs fn in an ordinary transaction of this database alone, without the coordinator and without
-// retries. Use it for [Resource.Once] and [Resource.Publish] in work that involves no other database or
-// service, and for a write under [Resource.Fence] on a database without xa.
-func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) error {
-	if hasWork(ctx) {
-		return errs.Nested.With("a local transaction")
-	}
-
-	id := wire.BranchID{Preparation: wire.Preparation{Branch: "local"}}
-	err := r.transact(ctx, r.db.Pools.Work, id, func(l *local) error { return l.call(ctx, fn) })
-	if e, ok := err.(*Error); ok && e.Outcome == Unknown {
-		// Forbid a retry: no barrier row records the outcome, so a retry could apply the work twice.
-		errs.SetClass(e, ErrOutcomeUnknown)
-		e.Retryable = false
-		e.Remedy = "check in the database whether the work took effect"
-	}
-	return err
-}
-
 // transact runs body in a local transaction, and commits it.
 func (r *Resource) transact(ctx context.Context, pool adapter.Pool, id wire.BranchID, body func(*local) error) error {
 	return r.db.Transact(ctx, pool, id, func(tx *database.Local) error { return body(&local{Local: tx, resource: r}) })

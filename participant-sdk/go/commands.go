@@ -116,7 +116,7 @@ func (c *Client) decline(cmd *wire.Command, reason string) {
 
 // dropShared removes the shared branch that a command names, if this process has it.
 func (p *process) dropShared(cmd *wire.Command) error {
-	s, err := p.takeShared(cmd.Key(), cmd.Resource, nil)
+	s, err := p.takeShared(cmd.Key(), cmd.Resource)
 	if s != nil {
 		s.remove()
 	}
@@ -135,7 +135,7 @@ func (c *Client) prepareShared(cmd *wire.Command) {
 		return
 	}
 
-	s, err := c.takeShared(cmd.Key(), cmd.Resource, nil)
+	s, err := c.takeShared(cmd.Key(), cmd.Resource)
 	if err != nil {
 		c.cluster.Report(resultOf(cmd, err), session.NoDelay)
 		return

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -21,6 +22,16 @@ type Config struct {
 	ClusterID uint32   // VOW_CLUSTER_ID: the only cluster to use; by default, the first that responds
 	Process   string   // VOW_PROCESS: the display name of this process
 	Token     string   // VOW_TOKEN: a bearer token, which also enables TLS
+
+	// Service and InstanceURL let the instances of a service forward [SharedCalls] to each other. By default, the service
+	// is the Host of a request, and the URL has the local address of its connection.
+	Service     string // VOW_SERVICE: a name that all instances have, and no other service
+	InstanceURL string // VOW_INSTANCE_URL: the address of this instance, such as "http://10.0.0.7:8080"
+
+	// DeferLateWork is for goroutines that outlive the function of their transaction, and keep its context through
+	// [context.WithoutCancel]. Their statements, calls and transactions then wait for the commit, and run as if the
+	// context had no transaction. Without this option, or without a commit, they fail with VOW-5005.
+	DeferLateWork bool
 
 	// TLS replaces VOW_CA_FILE, VOW_CERT_FILE and VOW_KEY_FILE.
 	TLS *tls.Config
@@ -37,16 +48,22 @@ type Config struct {
 	Logger *slog.Logger // slog.Default()
 	Tracer Tracer       // none
 
-	// Rehearse is for the package vowtest. Run calls it before each transaction that may be retried. attempt
-	// runs the transaction's function once, and rolls it back.
+	// Rehearse is for the package vowtest. Run calls it before each transaction, unless MaxAttempts is set to 1.
+	// attempt runs the transaction's function once, and rolls it back.
 	Rehearse func(name string, attempt func())
 }
+
+var instanceURLPattern = regexp.MustCompile(`^https?://[A-Za-z0-9._:\[\]-]{1,240}$`)
 
 // complete fills in the defaults, and returns the URLs of the endpoints.
 func (c *Config) complete() (urls []string, err error) {
 	c.setDefaults()
 	if min(c.CoordinatorTimeout, c.RecoveryInterval, c.RecoveryAge, c.LeaseTTL) < time.Millisecond {
 		return nil, errors.New("a duration is below 1 ms")
+	}
+
+	if c.InstanceURL != "" && !instanceURLPattern.MatchString(c.InstanceURL) {
+		return nil, fmt.Errorf("the instance URL %q is not of the form http://HOST:PORT or https://HOST:PORT", c.InstanceURL)
 	}
 
 	if text := os.Getenv("VOW_CLUSTER_ID"); text != "" && c.ClusterID == 0 {
@@ -86,6 +103,8 @@ func (c *Config) setDefaults() {
 	host, _ := os.Hostname()
 	process := fmt.Sprintf("%s/%d@%s", filepath.Base(os.Args[0]), os.Getpid(), host)
 	c.Process = cmp.Or(c.Process, os.Getenv("VOW_PROCESS"), process)
+	c.Service = cmp.Or(c.Service, os.Getenv("VOW_SERVICE"))
+	c.InstanceURL = strings.TrimSuffix(cmp.Or(c.InstanceURL, os.Getenv("VOW_INSTANCE_URL")), "/")
 
 	// A token would take precedence over the certificate that the application has chosen.
 	hasCertificate := c.TLS != nil && (len(c.TLS.Certificates) > 0 || c.TLS.GetClientCertificate != nil)

@@ -32,7 +32,6 @@ func (t *transaction) explain(err error) error {
 
 	isLate := time.Now().After(t.deadline)
 	if isLate && t.symptoms.wroteBeside.Load() {
-		t.symptoms.hung.Store(true)
 		return errs.WithRemedy(e, "check whether a write with vow.WithoutTransaction waits for a row that the "+
 			"transaction has locked, and move it to vow.AfterCommit; otherwise "+e.Remedy)
 	}
@@ -82,6 +81,16 @@ func (t *transaction) classify(ctx context.Context, err error) error {
 	return err
 }
 
+// preferRefusal replaces a retryable error if a call has failed permanently before it. That failure would recur, and may
+// have caused the later one. The work must have stopped.
+func (t *transaction) preferRefusal(err error) error {
+	isRefused := t.recorded != nil && t.recorded.Code == errs.CodeServiceCallFailed && !t.recorded.Retryable
+	if later := errs.As[*Error](err); isRefused && later != nil && later.Retryable {
+		return t.recorded
+	}
+	return err
+}
+
 // revealEscape reports a branch that the function has ended through the driver's connection. Its failure alone would
 // claim that nothing has committed. The work must have stopped.
 func (t *transaction) revealEscape(failure error) error {
@@ -114,7 +123,7 @@ func (t *transaction) blameTransient(ctx context.Context, failure error) error {
 
 // willRetry reports whether another attempt follows this one, which has failed with err.
 func (t *transaction) willRetry(err error) bool {
-	if !t.initiator.mayRetry || !canRetry(err) || t.symptoms.hung.Load() {
+	if !canRetry(err) || time.Now().After(t.initiator.retryBy) {
 		return false
 	}
 
@@ -128,7 +137,7 @@ const (
 	maxDeadlockCheck   = 800 * time.Millisecond
 )
 
-// watchForSelfDeadlock detects that a statement waits for a lock of an earlier, unshared call. Its lock timeout
+// watchForSelfDeadlock detects that a statement waits for a lock of an earlier, separate call. Its lock timeout
 // is then VOW-5060, because every retry would wait again. It returns when the handler does.
 func (t *transaction) watchForSelfDeadlock(access *database.Access, pid uint32) {
 	db := access.DB
@@ -138,7 +147,7 @@ func (t *transaction) watchForSelfDeadlock(access *database.Access, pid uint32) 
 			continue
 		}
 
-		// Best effort: without the result, the lock timeout is retried. A cancellation would close the connection.
+		// Best effort: without the result, the lock timeout stays retryable. A cancellation would close the connection.
 		if db.WaitsForTransaction(context.WithoutCancel(t.work), pid, t.xid, wire.BranchName(t.path, db.Name)) {
 			t.symptoms.selfDeadlock.Store(errs.SelfDeadlock.With(db.Name))
 			return

@@ -2,6 +2,7 @@ package vow
 
 import (
 	"context"
+	"slices"
 
 	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/dialect"
@@ -14,34 +15,33 @@ func (t *transaction) enlist(ctx context.Context, r *Resource) (*database.Access
 	t.enlisting.Lock()
 	defer t.enlisting.Unlock()
 
-	// Look for an active branch. Every path after a successful enter must call leave, directly or through
-	// adopt. Otherwise the operation stays pending, and the transaction cannot commit.
-	var access *database.Access
-	var share bool
+	if access := t.openAccess(r); access != nil {
+		return access, nil
+	}
+
+	// Every path after a successful enter must call leave, directly or through adopt. Otherwise the operation stays
+	// pending, and the transaction cannot commit.
+	view := branchView{txn: t, resource: r}
+	var isShared, isListed bool
+	var conflict error
 	err := t.enter(r.name, func() {
-		share = t.service.share
-		for _, existing := range t.accesses {
-			if existing.DB == r.db {
-				access = existing
-			}
-		}
+		view.responsesBefore = t.uses.responses
+		isShared = t.sharesBranches()
+		isListed = t.uses.known.KindOf(r.escapedName) == wire.Shared
+		conflict = t.uses.checkBegin(r, t.mode, isShared)
 	})
 	if err != nil {
 		return nil, err
 	}
-	if access != nil {
-		err = t.leave(r.name, nil, noUpdate)
-		return access, err
-	}
 
-	// Get a branch, because this is the first use of the resource.
-	if share {
-		access, err = t.enlistShared(ctx, r)
-	} else {
-		id := wire.NewBranchID(t.xid, wire.BranchName(t.path, r.name))
-		b := &branch{BranchID: id, resource: r}
-		err = t.adopt(ctx, b, b.begin(ctx, t.deadline))
-		access = b.access
+	var access *database.Access
+	switch {
+	case conflict != nil:
+		err = t.leave(r.name, conflict, noUpdate)
+	case isShared:
+		access, err = t.enlistShared(ctx, view, isListed)
+	default:
+		access, err = t.enlistOwn(ctx, view)
 	}
 	if err != nil {
 		return nil, err
@@ -52,6 +52,34 @@ func (t *transaction) enlist(ctx context.Context, r *Resource) (*database.Access
 		go t.watchForSelfDeadlock(access, state.PID)
 	}
 	return access, nil
+}
+
+// openAccess returns nil unless the function is running, and has a branch on the resource.
+func (t *transaction) openAccess(r *Resource) *database.Access {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	i := slices.IndexFunc(t.accesses, func(a *database.Access) bool { return a.DB == r.db })
+	if i < 0 || t.state != working {
+		return nil
+	}
+	return t.accesses[i]
+}
+
+// enlistOwn ends the operation that enlist has entered, with an access to a branch that no other request continues.
+func (t *transaction) enlistOwn(ctx context.Context, view branchView) (*database.Access, error) {
+	role := database.InService
+	if t.initiator != nil {
+		role = database.InInitiator
+	}
+
+	r := view.resource
+	b := &branch{BranchID: wire.NewBranchID(t.xid, wire.BranchName(t.path, r.name)), resource: r}
+	err := b.begin(ctx, t.deadline, role)
+	if err == nil {
+		b.access.Transaction = view
+	}
+	return b.access, t.adopt(ctx, b, err)
 }
 
 // adopt ends an operation that produced the branch, or failed. If the transaction has ended, it rolls the

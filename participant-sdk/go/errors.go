@@ -61,6 +61,14 @@ func (r *refusal) Error() string { return r.reason }
 // errPanicked is the result that deferred cleanup sees while a panic of the application unwinds the stack.
 var errPanicked = errors.New("the function panicked")
 
+// errMarkedFailure is the failure of a handler whose response may have the status 2xx.
+var errMarkedFailure = errors.New("the handler has failed, although its status may report a success")
+
+// isMarkedFailure reports whether a request has failed in that way, and no error of the SDK has caused it.
+func isMarkedFailure(err error) bool {
+	return errors.Is(err, errMarkedFailure) && errs.As[*Error](err) == nil
+}
+
 // canRetry is false after an unknown outcome, because that attempt may have committed.
 func canRetry(err error) bool {
 	e := errs.As[*Error](err)

@@ -125,15 +125,15 @@ func ExampleSeata() {
 
 func ExampleCall() {
 	err := client.Run(ctx, "checkout", func(ctx context.Context) error {
-		return vow.Call(ctx, "orders", func(ctx context.Context, headers map[string]string) (string, error) {
+		return vow.Call(ctx, "orders", func(ctx context.Context, headers map[string]string) (map[string]string, error) {
 			response, err := exchange(ctx, envelope{Headers: headers})
 			if err != nil {
-				return "", err
+				return nil, err
 			}
 			if response.Problem != nil {
-				return "", response.Problem
+				return nil, response.Problem
 			}
-			return response.Headers[vow.BranchesHeader], nil
+			return response.Headers, nil
 		})
 	})
 	fmt.Println(err)
@@ -147,9 +147,9 @@ func ExampleClient_Serve() {
 		Header:  func(name string) string { return request.Headers[name] },
 		Trusted: func() bool { return true },
 	}
-	branches, err := client.Serve(ctx, in, placeOrder)
+	headers, err := client.Serve(ctx, in, placeOrder)
 
-	response := envelope{Headers: map[string]string{vow.BranchesHeader: branches}}
+	response := envelope{Headers: headers}
 	if err != nil {
 		response.Problem = vow.ProblemOf(ctx, err)
 	}

@@ -107,6 +107,10 @@ func (m Messenger) Once(ctx context.Context, consumer, id string) (first bool, e
 
 // call runs fn with a writer for the work in ctx, if that work may use messages. Any error prevents the commit.
 func (m Messenger) call(ctx context.Context, method string, fn func(context.Context, messageWriter) error) error {
+	if err := awaitIfLate(ctx, m.resource.name); err != nil {
+		return err
+	}
+
 	w := messageWriter{Resource: m.resource, method: method}
 	ctx, err := w.join(ctx, m.exec)
 	if err == nil {

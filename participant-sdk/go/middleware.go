@@ -12,12 +12,11 @@ import (
 	"maps"
 	"net/http"
 	"reflect"
-	"runtime"
 	"strings"
 	"time"
 
+	"vow.invalid/vow/internal/callstack"
 	"vow.invalid/vow/internal/errs"
-	"vow.invalid/vow/internal/wire"
 )
 
 // ServeOptions configures the middleware of a server or a route. The zero value of a field selects its default.
@@ -29,16 +28,21 @@ type ServeOptions struct {
 
 	// Mode selects what happens to a request without a transaction; Supports by default.
 	Mode Mode
-	// Share lets the calls of one transaction continue one database transaction, so that they see each other's
-	// writes. All of them must reach the same process; see Transport.StickyHosts.
-	Share bool
+	// IsFailure reports whether a response with the status 2xx is a failure, such as {"code": 500}. The request then
+	// rolls back, and the caller learns that, although the response keeps its status and body. GraphQL responses with
+	// errors and failed tRPC batches need no predicate. It must not change or keep its arguments.
+	IsFailure func(status int, header http.Header, body []byte) bool
+	// Share overrides whether the service continues the database transaction of an earlier call. By default, the caller
+	// decides; see [SharedCalls].
+	Share SharePolicy
 	// AllowUnused accepts a successful POST, PUT, PATCH or DELETE that uses no database and calls no service.
 	AllowUnused bool
-	// MaxBody limits the bytes of a response in a transaction, and of a request that may be retried; 16 MiB.
+	// MaxBody limits the bytes of a response in a transaction, and of a request that is retried or forwarded; 16 MiB.
 	MaxBody int
 
 	Timeout     time.Duration // of a transaction that the route begins; 60 s
 	MaxAttempts int           // of a transaction that the route begins; 1
+	Calls       CallMode      // of a transaction that the route begins; SingleCalls
 	Registered  bool          // lets Seata's clients join a transaction that the route begins; see RunOptions
 }
 
@@ -50,12 +54,15 @@ func TrustHeader(name, secret string) func(*http.Request) bool {
 	}
 }
 
-var errStatus = errors.New("the handler responded with a failure")
+// notExpectable is the value of the header vow-failed after which the caller cannot commit.
+const notExpectable = "0"
 
 // Middleware returns a wrapper that runs handlers in their caller's transaction. It holds back the response until
 // the work is prepared and has voted, so the handler cannot stream. A status other than 2xx, even after a write,
-// or a panic rolls the work back. If the handler is a proxy, the branches in its response join those of this
-// service.
+// or a panic rolls the work back. So does a failure with the status 2xx; see ServeOptions.IsFailure. If the handler
+// is a proxy, the branches in its response join those of this service.
+//
+// If another instance of the service has the branch of a shared call, the middleware forwards the request to it.
 //
 // A request without a transaction passes through with a marked context, unless the mode says otherwise. A route
 // in the mode [Required] commits if its status is below 400, and then responds.
@@ -70,8 +77,7 @@ func (c *Client) Middleware(options ServeOptions) func(http.Handler) http.Handle
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			e := &exchange{options: options, next: next, w: w, r: r}
-			branches, err := c.Serve(r.Context(), e.describe(), e.handle)
-			e.respond(branches, err)
+			e.run(c)
 		})
 	}
 }
@@ -83,29 +89,52 @@ type exchange struct {
 	w       http.ResponseWriter
 	r       *http.Request
 
-	body []byte        // the request's body; nil unless it is kept for retries
-	held *heldResponse // of the latest attempt; nil unless the handler ran in a transaction
+	body     []byte        // the request's body; nil unless it is kept for retries
+	held     *heldResponse // of the latest attempt; nil unless the handler ran in a transaction
+	isCalled bool          // this middleware has joined a caller's transaction, and so responds for the service
+}
+
+// run serves the request in this process, or forwards it.
+func (e *exchange) run(c *Client) {
+	in := e.describe()
+	if in.HasTransaction() {
+		in.instance = c.instanceOf(e.r)
+		e.w.Header().Set("Cache-Control", "no-store")
+	}
+
+	if f := c.findHolder(e.r, in); f != nil {
+		e.respond(nil, f.relay(e.w, e.options.MaxBody))
+		return
+	}
+
+	// After a panic, outer middleware writes the response, and may give it the status 200.
+	hasReturned := false
+	defer func() {
+		if !hasReturned && e.isCalled {
+			e.w.Header().Set(failedHeader, notExpectable)
+		}
+	}()
+
+	headers, err := c.Serve(e.r.Context(), in, e.handle)
+	hasReturned = true
+	e.respond(headers, err)
 }
 
 func (e *exchange) describe() Incoming {
 	o, r := e.options, e.r
 	in := Incoming{
-		Name:       r.Method + " " + r.URL.Path,
-		Header:     headerOf(r),
-		Trusted:    func() bool { return o.Trusted != nil && o.Trusted(r) },
-		Share:      o.Share,
-		RunOptions: RunOptions{Mode: o.Mode, Timeout: o.Timeout, MaxAttempts: o.MaxAttempts, Registered: o.Registered},
+		Name:    r.Method + " " + r.URL.Path,
+		Header:  headerOf(r.Header),
+		Trusted: func() bool { return o.Trusted != nil && o.Trusted(r) },
+		Share:   o.Share,
+		RunOptions: RunOptions{
+			Mode: o.Mode, Timeout: o.Timeout, MaxAttempts: o.MaxAttempts, Calls: o.Calls, Registered: o.Registered,
+		},
 	}
 	if o.AllowUnused || !isUnsafe(r.Method) {
 		in.Unused = AllowUnused
 	}
 	return in
-}
-
-// headerOf returns a function that joins all values of a request's header. An empty first one must not hide a
-// context, which a proxy would pass on.
-func headerOf(r *http.Request) func(name string) string {
-	return func(name string) string { return strings.Join(r.Header.Values(name), ",") }
 }
 
 // handle runs the application's handler once.
@@ -120,7 +149,12 @@ func (e *exchange) handle(ctx context.Context) (err error) {
 		return errs.ErrorsRenderedLater.With(t.name)
 	}
 
+	// Inner middleware must not compress the body, which may describe a failure.
+	r.Header = r.Header.Clone()
+	r.Header.Del("Accept-Encoding")
+
 	isInitiator := t.initiator != nil
+	e.isCalled = !isInitiator && t != transactionOf(e.r.Context())
 	if isInitiator && e.options.MaxAttempts > 1 {
 		if err := e.keepBody(t); err != nil {
 			return err
@@ -129,18 +163,22 @@ func (e *exchange) handle(ctx context.Context) (err error) {
 	}
 
 	// A redirect is a success for an end user, but fails a call.
-	held := &heldResponse{name: t.name, header: e.w.Header().Clone(), limit: e.options.MaxBody}
+	held := &heldResponse{name: t.name, header: e.w.Header().Clone(), limit: e.options.MaxBody, isFailure: e.options.IsFailure}
 	held.firstFailure = http.StatusMultipleChoices
 	if isInitiator {
 		held.firstFailure = http.StatusBadRequest
 	}
 
 	// Take the relayed branches even after a panic, with which a reverse proxy reports a broken response.
-	defer func() { err = cmp.Or(err, t.forward(held.header.Values(BranchesHeader))) }()
+	defer func() { err = cmp.Or(err, t.addRelayed(ctx, held.header)) }()
 
 	e.held = held
 	e.next.ServeHTTP(held, r)
 	held.WriteHeader(http.StatusOK) // unless the handler has set a status
+
+	if t.hasMarkedFailure() {
+		held.MarkFailed()
+	}
 	return held.failure()
 }
 
@@ -156,14 +194,12 @@ func isEchoMiddleware(w http.ResponseWriter) bool {
 	}
 
 	// echo.WrapHandler passes the same writer to an ordinary handler, so only the stack tells the two apart.
-	var callers [64]uintptr
-	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
-	for {
-		frame, more := frames.Next()
-		if strings.Contains(frame.File, module) || !more {
+	for frame := range callstack.Frames() {
+		if strings.Contains(frame.File, module) {
 			return strings.Contains(frame.Function, ".WrapMiddleware.")
 		}
 	}
+	return false
 }
 
 // keepBody reads the request's body during the first attempt.
@@ -180,33 +216,61 @@ func (e *exchange) keepBody(t *transaction) (err error) {
 	return err
 }
 
-// respond sends the handler's response, or the error that replaces it.
-func (e *exchange) respond(branches string, err error) {
+// respond sends the handler's response with the headers from Serve, or the error that replaces it.
+func (e *exchange) respond(headers map[string]string, err error) {
 	if err != nil && (e.held == nil || !e.held.explains(err)) {
 		WriteError(e.w, e.r, err)
-	} else if e.held != nil {
-		e.held.send(e.w, branches)
+		return
 	}
+	if e.held == nil {
+		return
+	}
+	if !e.isCalled {
+		e.held.send(e.w, nil)
+		return
+	}
+
+	// A caller of release 0.2.0 would take a 2xx with branches for a success.
+	own := map[string]string{"Cache-Control": "no-store"}
+	maps.Copy(own, headers)
+	if errors.Is(err, errMarkedFailure) {
+		own[failedHeader] = cmp.Or(headers[BranchesHeader], notExpectable)
+		delete(own, BranchesHeader)
+	}
+	e.held.send(e.w, own)
 }
 
-// forward adds the branches of a response that the handler has relayed.
-func (t *transaction) forward(headers []string) error {
-	if headers == nil {
+// addRelayed adds the work of a response that the handler has relayed.
+func (t *transaction) addRelayed(ctx context.Context, header http.Header) error {
+	if header.Values(BranchesHeader) == nil && header.Values(failedHeader) == nil {
 		return nil
 	}
-	branches, valid := wire.ParseBranches(strings.Join(headers, ","))
+
+	// A relayed failure fails this request too, so its branches do not matter.
+	var work remoteWork
+	var err error
+	if header.Values(BranchesHeader) != nil {
+		source, value := "the service behind "+t.name, headerOf(header)
+		work, err = parseRemoteWork(source, value(BranchesHeader), value(resourcesHeader))
+	}
+	if err == nil {
+		err = t.checkRelease(ctx, work, "a service behind this proxy", t.mode)
+	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.state == working { // a nested handler may outlive the transaction, which has then failed
 		t.relayed = true
-		t.addRemote(branches)
+		t.addRemote(work)
 	}
+	return err
+}
 
-	if !valid {
-		return errs.BadResponse.With(t.name + " relayed an invalid " + BranchesHeader + " header")
-	}
-	return nil
+// hasMarkedFailure reports whether inner middleware has found its response to be a failure despite its status.
+func (t *transaction) hasMarkedFailure() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return errors.Is(t.failure, errMarkedFailure)
 }
 
 // WriteError responds with the [ProblemOf] an error. Unlike [http.Error], it lets the caller retry after a
@@ -227,7 +291,7 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	p := ProblemOf(ctx, err)
 	described := p.Code != "" || chosenProblem(err) != nil
 
-	mayBeEndUser := !Incoming{Header: headerOf(r)}.HasTransaction()
+	mayBeEndUser := !Incoming{Header: headerOf(r.Header)}.HasTransaction()
 	if mayBeEndUser && p.Redact(err) {
 		described = false
 	}
@@ -263,93 +327,4 @@ func (p *Problem) Redact(err error) bool {
 		p.Retryable = false
 	}
 	return true
-}
-
-// heldResponse buffers a handler's response until its work has voted.
-type heldResponse struct {
-	name         string
-	firstFailure int // the lowest status that rolls back
-	limit        int
-
-	header http.Header
-	status int
-	failed bool // any status, not only the first, was a failure
-	body   bytes.Buffer
-
-	overflow error // the body is incomplete
-}
-
-func (h *heldResponse) Header() http.Header { return h.header }
-
-func (h *heldResponse) WriteHeader(status int) {
-	if status < http.StatusOK {
-		return // an informational status precedes the real one
-	}
-	h.status = cmp.Or(h.status, status)
-	h.failed = h.failed || status >= h.firstFailure
-}
-
-func (h *heldResponse) Write(data []byte) (int, error) {
-	h.WriteHeader(http.StatusOK)
-
-	if h.overflow == nil && h.body.Len()+len(data) > h.limit {
-		h.overflow = errs.BodyTooLarge.With(h.name, h.limit)
-	}
-	if h.overflow != nil {
-		return 0, h.overflow
-	}
-	return h.body.Write(data)
-}
-
-// failure returns nil if the response allows the commit. A status of the class 4xx yields its Problem.
-func (h *heldResponse) failure() error {
-	switch {
-	case h.overflow != nil:
-		return h.overflow
-	case h.status/100 == 4:
-		return CheckResponse(&http.Response{
-			Status:     http.StatusText(h.status),
-			StatusCode: h.status,
-			Header:     h.header,
-			Body:       io.NopCloser(bytes.NewReader(h.body.Bytes())),
-		})
-	case h.failed:
-		return errStatus
-	}
-	return nil
-}
-
-// explains reports whether the handler's response can stand for the failure of its request. It cannot if it
-// reports success, if it hides that a retry may succeed, or if it is a server error without the SDK's remedy.
-func (h *heldResponse) explains(err error) bool {
-	if h.status < h.firstFailure || h.overflow != nil {
-		return false
-	}
-	if errors.As(err, new(handOverError)) {
-		return false // the handler had returned before this failure
-	}
-
-	e := errs.As[*Error](err)
-	if e == nil {
-		return true
-	}
-	return !e.Retryable && e.Outcome == RolledBack && h.status < http.StatusInternalServerError
-}
-
-// send writes the response to w, with these branches instead of any that the handler has set.
-func (h *heldResponse) send(w http.ResponseWriter, branches string) {
-	clear(w.Header())
-	maps.Copy(w.Header(), h.header)
-	w.Header().Del(BranchesHeader)
-	if branches != "" {
-		w.Header().Set(BranchesHeader, branches)
-	}
-
-	// A client that follows a failed redirect would take the next response for the success of this request.
-	if h.status >= h.firstFailure && h.status < http.StatusBadRequest {
-		w.Header().Del("Location")
-	}
-
-	w.WriteHeader(h.status)
-	_, _ = h.body.WriteTo(w) // a caller without the response rolls back
 }

@@ -17,6 +17,7 @@ import (
 // process is the part of a [Client] that all its features share.
 type process struct {
 	tracing
+	id      string // names this client as the holder of shared branches
 	config  Config
 	log     *slog.Logger
 	cluster *session.Client

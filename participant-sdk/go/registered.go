@@ -15,10 +15,7 @@ import (
 	"vow.invalid/vow/internal/wire"
 )
 
-const (
-	maxApplicationBytes = 512
-	rollbackPollPause   = 50 * time.Millisecond
-)
+const maxApplicationBytes = 512
 
 // IsRegistered reports whether ctx has a transaction that Seata's clients can join; see [RunOptions]. A request in
 // such a transaction must never be repeated, because both executions could commit.
@@ -40,6 +37,10 @@ func isSeataCall(ctx context.Context) bool { return ctx.Value(seataKey{}) != nil
 
 // beginRegistered requests an xid from the coordinator. If a response is lost, the unused transaction expires.
 func (p *process) beginRegistered(ctx context.Context, name string, options RunOptions) (*transaction, error) {
+	if options.Calls == SharedCalls {
+		return nil, errs.RegisteredShare.With("'" + name + "'")
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, options.timeout())
 	defer cancel()
 
@@ -61,6 +62,7 @@ func (p *process) beginRegistered(ctx context.Context, name string, options RunO
 
 	x, _ := wire.ParseXID(response.XID)
 	t := p.newTransaction(s, name, x)
+	t.mode = options.Calls
 	t.initiator = &initiator{session: s, options: options}
 	return t, nil
 }
@@ -92,20 +94,6 @@ func (t *transaction) commitRegistered(ctx context.Context) error {
 		return err
 	}
 	return t.requestCommit(ctx, wire.Object{"preparations": []wire.Preparation{}})
-}
-
-// abort keeps the work of a failed attempt or request from committing, and returns the error to report. The own
-// branches must have been released, because the leader's commands for them would wait for that.
-func (t *transaction) abort(ctx context.Context, failure error) error {
-	if t.initiator != nil {
-		return t.abortAttempt(ctx, failure)
-	}
-
-	// A request without any effect leaves the transaction open, so that its caller can continue without it.
-	if t.mayHaveRegistered.Load() || t.calls > 0 || t.relayed {
-		t.refuse(ctx)
-	}
-	return failure
 }
 
 // refuse rolls back the whole transaction from a called service, because a Seata caller may ignore the failure of
@@ -142,48 +130,4 @@ func (t *transaction) anyResource() string {
 		return names[0]
 	}
 	return "relay"
-}
-
-// abortAttempt rolls back the initiator's transaction, and waits until that has finished. Until then, the writes of
-// an AT branch stay visible and locked, so another attempt must not begin.
-func (t *transaction) abortAttempt(ctx context.Context, failure error) error {
-	if t.state == committing && errs.OutcomeOf(failure) == Unknown {
-		return failure
-	}
-
-	willRetry := t.willRetry(failure)
-	timeout := confirmTimeout
-	if willRetry {
-		timeout = t.initiator.options.timeout()
-	}
-	v := t.awaitRollback(ctx, errs.Brief(failure), timeout)
-
-	hasFinished := v.Verdict == "rolled_back" && v.Unfinished == 0
-	switch {
-	case v.Verdict == "committed":
-		return errs.CommittedByOther.With(t.name, failure)
-	case willRetry && !hasFinished && ctx.Err() == nil:
-		return errs.RollbackUnfinished.With(t.name, failure)
-	}
-	return failure
-}
-
-// awaitRollback requests the rollback until all branches have confirmed it, and returns the last verdict.
-func (t *transaction) awaitRollback(ctx context.Context, reason string, timeout time.Duration) wire.Verdict {
-	ctx, cancel := outlive(ctx, time.Now().Add(timeout))
-	defer cancel()
-
-	r := t.rollbackRequest(ctx, wire.Object{"reason": reason, "wait_finished_ms": confirmTimeout.Milliseconds()})
-	r.Wait = confirmTimeout
-	t.process.cluster.FlushReports() // the leader also waits for the delayed reports of the own branches
-
-	for {
-		v, _ := t.process.cluster.Decide(ctx, r)
-
-		// Pause, because the leader responds immediately while a branch needs an operator.
-		isPending := v.Verdict == "overloaded" || (v.Verdict == "rolled_back" && v.Unfinished > 0)
-		if !isPending || !async.Sleep(ctx, rollbackPollPause) {
-			return v
-		}
-	}
 }

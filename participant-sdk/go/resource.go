@@ -76,6 +76,8 @@ type Resource struct {
 	db       *database.DB
 	actions  sync.Map // finishers by the name of their action
 
+	escapedName string // as in the header vow-resources
+
 	unmarked      sync.Map // the statements that LogUnmarked has logged
 	unmarkedCount atomic.Int64
 }

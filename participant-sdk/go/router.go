@@ -15,10 +15,19 @@ import (
 // router implements [adapter.Router]. The separate type hides its methods from applications.
 type router struct{ *Resource }
 
-func (r router) Joins(ctx context.Context) bool { return r.joins(ctx) }
+func (r router) Joins(ctx context.Context) bool {
+	if r.process.config.DeferLateWork {
+		_ = awaitIfLate(ctx, r.name) // after a failure, the caller's statements fail alike
+	}
+	return r.joins(ctx)
+}
 
 func (r router) Route(ctx context.Context, held *adapter.HeldConn, begun adapter.Tx, statement string,
 ) (adapter.Access, error) {
+	if err := awaitIfLate(ctx, r.name); err != nil {
+		return nil, err
+	}
+
 	tx, _ := begun.(*database.Tx)
 	access, err := r.route(ctx, tx, statement)
 	if err != nil {
@@ -39,6 +48,9 @@ func (r router) Route(ctx context.Context, held *adapter.HeldConn, begun adapter
 }
 
 func (r router) Begin(ctx context.Context, options sql.TxOptions) (adapter.Tx, error) {
+	if err := awaitIfLate(ctx, r.name); err != nil {
+		return nil, err
+	}
 	if !r.joins(ctx) {
 		return &database.Tx{Ctx: ctx}, nil
 	}

@@ -16,10 +16,11 @@ import (
 // Run calls fn in a new transaction, and commits it if fn returns nil. It returns nil after the commit, once
 // the changes are visible in every database, or after 5 s if a participant does not confirm them.
 //
-// After a deadlock, a failover or another transient failure, Run rolls back and calls fn again, so fn must
-// have no effects outside the transaction. Other errors and panics of fn roll back the transaction and reach
-// the caller. An error that matches [ErrOutcomeUnknown] means that the transaction may have committed; after
-// any other, it has not.
+// Errors and panics of fn roll back the transaction and reach the caller. An error that matches
+// [ErrOutcomeUnknown] means that the transaction may have committed; after any other, it has not.
+//
+// Run calls fn once. After a deadlock, a failover or another transient failure, it returns an [Error] that is
+// Retryable. To retry automatically, set RunOptions.MaxAttempts.
 //
 // If ctx already has a transaction, fn joins it, and the options of that transaction apply. Run then calls fn
 // once and returns without a commit. An error or a panic of fn prevents the commit, even if the caller hides it.
@@ -34,6 +35,13 @@ func (c *Client) Run(ctx context.Context, name string, fn func(context.Context) 
 func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, fn func(context.Context) error) error {
 	labels, err := wire.FormatLabels(options.Labels)
 	if err != nil {
+		return err
+	}
+	if options.Calls.String() == "" {
+		return errs.BadOptions.With("the call mode is unknown", "use vow.SingleCalls, vow.SharedCalls or vow.SeparateCalls")
+	}
+
+	if err := awaitIfLate(ctx, "'"+name+"'"); err != nil {
 		return err
 	}
 	if t := transactionOf(ctx); t != nil {
@@ -83,6 +91,7 @@ func (c *Client) runAttempts(ctx context.Context, name string, options RunOption
 	err = errPanicked
 	defer func() { span.set("vow.name", name).end(xid, err, Committed, errs.OutcomeOf(err)) }()
 
+	var timeLimit time.Time // for the begin of further attempts
 	for attempt := 1; ; attempt++ {
 		t, beginErr := c.begin(ctx, name, options)
 		if beginErr != nil {
@@ -93,12 +102,17 @@ func (c *Client) runAttempts(ctx context.Context, name string, options RunOption
 		// Label all later attempts with the xid of the first.
 		xid = t.xid
 		t.initiator.labels = labels
-		t.initiator.mayRetry = attempt < cmp.Or(options.MaxAttempts, defaultMaxAttempts)
 		if attempt == 1 {
 			labels = append(labels, "retry_of="+xid)
+			timeLimit = time.Now().Add(min(options.timeout(), time.Until(t.deadline)))
 		}
 
-		err = t.run(ctx, "vow.attempt", "", fn, t.commit)
+		backoff := async.Backoff(attempt-1, 10*time.Millisecond, 2*time.Second)
+		if attempt < options.MaxAttempts {
+			t.initiator.retryBy = timeLimit.Add(-backoff)
+		}
+
+		err = t.attempt(ctx, fn, t.commit)
 		if err == nil {
 			t.runCallbacks(context.WithoutCancel(ctx))
 			return nil
@@ -108,17 +122,24 @@ func (c *Client) runAttempts(ctx context.Context, name string, options RunOption
 		}
 
 		c.log.DebugContext(ctx, "retrying the transaction", "name", name, "error", err)
-		if !async.Sleep(ctx, async.Backoff(attempt-1, 10*time.Millisecond, 2*time.Second)) {
+		if !async.Sleep(ctx, backoff) {
 			return err
 		}
 	}
+}
+
+// attempt runs the initiator's transaction, and releases the late work that waits for it, even after a panic.
+func (t *transaction) attempt(ctx context.Context, fn, decide func(context.Context) error) (err error) {
+	err = errPanicked
+	defer func() { t.finish(err == nil) }()
+	return t.run(ctx, "vow.attempt", "", fn, decide)
 }
 
 // rehearse runs an attempt that always rolls back. It ignores errors, because the real attempt follows.
 func (c *Client) rehearse(ctx context.Context, name string, options RunOptions, fn func(context.Context) error) {
 	if t, err := c.begin(ctx, name, options); err == nil {
 		refuse := func(context.Context) error { return errors.New("the attempt was a rehearsal") }
-		_ = t.run(ctx, "vow.attempt", "", fn, refuse)
+		_ = t.attempt(ctx, fn, refuse)
 	}
 }
 
@@ -141,6 +162,7 @@ func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*t
 		}
 
 		t := c.newTransaction(s, name, x)
+		t.mode = options.Calls
 		t.initiator = &initiator{session: s, options: options}
 		return t, nil
 	}

@@ -68,6 +68,10 @@ func sagaJSON(part string, value any) (json.RawMessage, error) {
 //
 // If a transaction of the application, such as an sql.Tx, is open, its rollback prevents the commit.
 func (c *Client) StartSaga(ctx context.Context, saga, input any, options SagaOptions) (status SagaStatus, err error) {
+	if err := awaitIfLate(ctx, "a saga"); err != nil {
+		return status, err
+	}
+
 	// An invalid request also prevents the commit of the transaction.
 	body, err := startBody(saga, input, options)
 	if t := transactionOf(ctx); t != nil {
@@ -219,6 +223,9 @@ func (c *Client) SignalSagaByKey(ctx context.Context, name, key, signal string, 
 }
 
 func (c *Client) signal(ctx context.Context, path string, fields wire.Object, body any) (_ SignalResult, err error) {
+	if err := awaitIfLate(ctx, "a signal"); err != nil {
+		return "", err
+	}
 	if transactionOf(ctx) != nil || localOf(ctx) != nil {
 		err = errs.BadOptions.With("cannot signal a saga inside a transaction: it would take effect even after a rollback",
 			"send the signal after the commit, with vow.AfterCommit")

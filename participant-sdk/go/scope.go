@@ -38,7 +38,13 @@ func callInside(outer, inner context.Context, fn func(context.Context) error) er
 
 // scopeOf returns the *transaction, the *local, the *snapshot or the outside of a context. An unmarked context
 // yields nil.
-func scopeOf(ctx context.Context) any { return ctx.Value(adapter.ContextKey) }
+func scopeOf(ctx context.Context) any {
+	scope := ctx.Value(adapter.ContextKey)
+	if t, ok := scope.(interface{ hasReleasedLateWork() bool }); ok && t.hasReleasedLateWork() {
+		return outside{}
+	}
+	return scope
+}
 
 // hasWork reports whether the scope of ctx is a transaction, a local transaction or a snapshot.
 func hasWork(ctx context.Context) bool {

@@ -15,97 +15,6 @@ import (
 	"vow.invalid/vow/internal/wire"
 )
 
-// The names of the headers that carry a transaction between services.
-const (
-	ContextHeader  = "vow-context"
-	BranchesHeader = "vow-branches"
-	XIDHeader      = "TX_XID" // the xid alone, as Seata's clients send and expect it
-)
-
-// Problem is the error response of a called service, in the form of RFC 9457.
-type Problem struct {
-	Status    int    `json:"status"`
-	Title     string `json:"title"`
-	Detail    string `json:"detail"`
-	Code      string `json:"code,omitempty"`
-	Remedy    string `json:"remedy,omitempty"`
-	Retryable bool   `json:"retryable"` // the caller should retry in a new transaction
-}
-
-func (p *Problem) Error() string {
-	if p.Code == errs.CodeMissingContext { // the call bypassed the SDK, so no Error shows the remedy
-		return p.Code + ": " + p.Detail + "; " + p.Remedy
-	}
-	return p.Detail
-}
-
-// chosenProblem returns the response that this application has chosen for an error, or the final rejection by
-// the application of a called service, or nil.
-func chosenProblem(err error) *Problem {
-	p := errs.As[*Problem](err)
-	if refused := errs.As[*refusal](err); refused != nil {
-		p = &Problem{Status: http.StatusUnprocessableEntity, Detail: refused.reason}
-	}
-	if p == nil || p.Status < http.StatusBadRequest {
-		return nil
-	}
-
-	// An Error around the problem means that it is the response of a called service.
-	e := errs.As[*Error](err)
-	if e == nil {
-		return p
-	}
-	isFinal := !e.Retryable && e.Outcome == RolledBack
-	isFromApplication := p.Status < http.StatusInternalServerError && !strings.HasPrefix(p.Code, "VOW-")
-	if !isFinal || !isFromApplication {
-		return nil
-	}
-	return p
-}
-
-// ProblemOf returns the response for an error in the request whose context is ctx. A [*Problem] keeps its
-// status, and so does a service's final rejection (4xx) in the error of [Client.Run]. [Refuse] yields 422.
-// Any other error than an [Error] or a transient database error has the status 500 and no details, which may
-// be confidential.
-func ProblemOf(ctx context.Context, err error) *Problem {
-	// Classify first, because a Problem may be the response of a called service, and not meant for this caller.
-	if t := transactionOf(ctx); t != nil {
-		err = t.classify(ctx, err)
-	}
-
-	if own := chosenProblem(err); own != nil {
-		p := *own
-		p.Title = cmp.Or(p.Title, http.StatusText(p.Status))
-		return &p
-	}
-
-	p := &Problem{Status: http.StatusInternalServerError, Detail: "the handler failed"}
-	if e := errs.As[*Error](err); e != nil {
-		p.Status = statusOf(e)
-		p.Detail = e.Message
-		p.Code = e.Code
-		p.Remedy = e.Remedy
-		p.Retryable = e.Retryable || e.Outcome == Unknown
-	}
-	p.Title = http.StatusText(p.Status)
-	return p
-}
-
-// statusOf returns the HTTP status for an error of the SDK.
-func statusOf(e *Error) int {
-	switch {
-	case e.Code == errs.CodeMissingContext:
-		return http.StatusBadRequest
-	case e.Code == errs.CodeUntrustedCaller:
-		return http.StatusForbidden
-	case e.Is(ErrUnavailable) || e.Outcome == Unknown:
-		return http.StatusServiceUnavailable
-	case e.Retryable || e.Outcome == Committed || e.Is(ErrRolledBack):
-		return http.StatusConflict
-	}
-	return http.StatusInternalServerError
-}
-
 // UnusedPolicy selects the result of a handler that succeeds in its caller's transaction without using a
 // database or calling a service. Its work may be missing, or may have committed by itself.
 type UnusedPolicy int
@@ -122,12 +31,13 @@ type Incoming struct {
 	Name    string
 	Header  func(name string) string // returns a header by its lowercase name
 	Trusted func() bool              // reports whether the caller may send a transaction; nil trusts nobody
-	Share   bool                     // see ServeOptions.Share
+	Share   SharePolicy
 	Unused  UnusedPolicy
 
-	// RunOptions applies to a request without a transaction. Here, Mode is Supports by default, and MaxAttempts
-	// is 1.
+	// RunOptions applies to a request without a transaction. Here, Mode is Supports by default.
 	RunOptions
+
+	instance instance // only HTTP requests can be forwarded
 }
 
 // HasTransaction reports whether the request carries a transaction, even an invalid one. A request without one
@@ -176,18 +86,30 @@ func (in Incoming) position() (position, error) {
 	return position{xid: x, path: path, hasPath: true}, nil
 }
 
+// calls parses the call mode of a request, and the earlier uses of resources.
+func (in Incoming) calls() (CallMode, wire.Uses, error) {
+	index := slices.Index(callModeNames, cmp.Or(in.Header(callsHeader), SingleCalls.String()))
+	uses, valid := wire.ParseUses(in.Header(resourcesHeader))
+	if index < 0 || !valid {
+		err := errs.BadContext.With(in.Name)
+		err.Message = "cannot serve '" + in.Name + "': the header " + callsHeader + " or " + resourcesHeader + " is invalid"
+		return SingleCalls, nil, err
+	}
+	return CallMode(index), uses, nil
+}
+
 // Serve runs fn in the transaction of a request over any protocol. [Client.Middleware] uses it for HTTP.
 //
-// If fn succeeds, Serve prepares the work, votes, and returns the [BranchesHeader] for the response, which must
+// If fn succeeds, Serve prepares the work, votes, and returns the headers for the response, which must
 // not be sent earlier. For an error, see [ProblemOf]. If fn rejects the request with a [*Problem] of the class
-// 4xx, Serve may return the header together with that error; a caller that expects the rejection can then continue.
+// 4xx, Serve may return the headers together with that error; a caller that expects the rejection can then continue.
 //
-// If the request has no transaction, the mode decides, and there is no header. If an outer Serve already handles
-// the request, fn joins it, and there is no header either. If fn then fails or panics, the outer Serve fails too.
+// If the request has no transaction, the mode decides, and there are no headers. If an outer Serve already handles
+// the request, fn joins it, and there are none either. If fn then fails or panics, the outer Serve fails too.
 func (c *Client) Serve(ctx context.Context, in Incoming, fn func(context.Context) error,
-) (branches string, err error) {
+) (headers map[string]string, err error) {
 	if t := transactionOf(ctx); t != nil && t.isServing(in) {
-		return "", t.join(ctx, in.Name, func(ctx context.Context) error {
+		return nil, t.join(ctx, in.Name, func(ctx context.Context) error {
 			if err := t.applyOptions(in); err != nil {
 				return err
 			}
@@ -195,18 +117,18 @@ func (c *Client) Serve(ctx context.Context, in Incoming, fn func(context.Context
 		})
 	}
 	if !in.HasTransaction() {
-		return "", c.serveWithoutContext(ctx, in, fn)
+		return nil, c.serveWithoutContext(ctx, in, fn)
 	}
 
 	if in.Trusted == nil || !in.Trusted() {
-		return "", errs.UntrustedCaller.With(in.Name)
+		return nil, errs.UntrustedCaller.With(in.Name)
 	}
 	t, err := c.accept(ctx, in)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if err := t.applyOptions(in); err != nil {
-		return "", err
+		return nil, err
 	}
 	return t.serve(ctx, in, fn)
 }
@@ -225,7 +147,7 @@ func (c *Client) serveWithoutContext(ctx context.Context, in Incoming, fn func(c
 
 	options := in.RunOptions
 	options.Mode = cmp.Or(options.Mode, Supports)
-	options.MaxAttempts = cmp.Or(options.MaxAttempts, 1)
+	options.MaxAttempts = cmp.Or(options.MaxAttempts, 1) // rules out a rehearsal, which would consume the body
 	return c.RunWith(ctx, in.Name, options, fn)
 }
 
@@ -247,18 +169,22 @@ func (t *transaction) applyOptions(in Incoming) error {
 	if t.initiator != nil || t.state != working {
 		return nil
 	}
-	if in.Share && t.registered {
-		return errs.RegisteredShare.With(in.Name)
-	}
 
-	t.service.share = t.service.share || in.Share
+	t.service.share = cmp.Or(in.Share, t.service.share)
 	t.service.allowUnused = t.service.allowUnused || in.Unused == AllowUnused
+	if t.registered && (t.mode == SharedCalls || t.sharesBranches()) {
+		return errs.RegisteredShare.With("'" + in.Name + "'")
+	}
 	return nil
 }
 
 // accept returns this service's part of the transaction that the headers of a request name.
 func (c *Client) accept(ctx context.Context, in Incoming) (*transaction, error) {
 	p, err := in.position()
+	if err != nil {
+		return nil, err
+	}
+	mode, uses, err := in.calls()
 	if err != nil {
 		return nil, err
 	}
@@ -273,6 +199,10 @@ func (c *Client) accept(ctx context.Context, in Incoming) (*transaction, error) 
 	}
 
 	t := c.newTransaction(s, in.Name, p.xid)
+	t.mode = mode
+	t.uses.known = uses
+	t.service = service{instance: in.instance, hasMode: in.Header(callsHeader) != ""}
+
 	if !p.hasPath {
 		t.path = 1 + rand.Uint64N(math.MaxUint64-1) // neither the initiator's path nor sharedPath
 		return t, nil
@@ -292,8 +222,12 @@ type handOverError struct{ error }
 func (e handOverError) Unwrap() error { return e.error }
 
 // serve runs the handler of a called service, and returns the results of Serve.
-func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Context) error) (string, error) {
-	defer t.abandonShared() // after a panic or a failure, the request still has its shared branches
+func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Context) error) (map[string]string, error) {
+	hasSucceeded := false
+	defer func() {
+		t.abandonShared() // after a panic or a failure, the request still has its shared branches
+		t.finish(hasSucceeded)
+	}()
 
 	handle := func(ctx context.Context) error {
 		err := fn(ctx)
@@ -304,22 +238,25 @@ func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Co
 	}
 	failure := t.run(ctx, "vow.serve", in.Header("traceparent"), handle, t.vote)
 	if failure != nil && !t.isCleanRejection(failure) {
-		return "", failure
+		return nil, failure
 	}
 
-	shared, err := t.handOverShared(ctx, failure == nil)
+	branches, sharedUses, err := t.handOverShared(ctx, failure == nil)
 	if err != nil {
-		return "", handOverError{errs.WithXID(t.blameTransient(ctx, err), t.xid)}
-	}
-	if failure != nil {
-		return wire.FormatBranches(shared), failure
+		return nil, handOverError{errs.WithXID(t.blameTransient(ctx, err), t.xid)}
 	}
 
-	if t.callbacks != nil {
+	hasSucceeded = failure == nil
+	if hasSucceeded {
+		t.remote = append(t.remote, branches...)
+		branches = t.preparations()
+	}
+	if hasSucceeded && t.callbacks != nil {
 		t.process.workers.Go(func() { t.runCallbacksLater(ctx) })
 	}
-	t.remote = append(t.remote, shared...)
-	return wire.FormatBranches(t.preparations()), nil
+
+	uses := t.ownUses().With(t.uses.reported...).With(sharedUses...)
+	return map[string]string{BranchesHeader: wire.FormatBranches(branches), resourcesHeader: uses.String()}, failure
 }
 
 // checkUsed applies the policy if the handler has done nothing in the transaction.
@@ -343,10 +280,10 @@ func (t *transaction) checkUsed(ctx context.Context, policy UnusedPolicy) {
 // work anywhere. Only then may the caller commit without this request (an expected error).
 func (t *transaction) isCleanRejection(err error) bool {
 	p := chosenProblem(err)
-	if p == nil || p.Retryable {
-		return false
+	isRejection := p != nil && !p.Retryable && p.Status/100 == 4 && p.Status != http.StatusTooManyRequests
+	if isMarkedFailure(err) {
+		isRejection = !t.registered // there, the request has rolled back the whole transaction
 	}
-	isRejection := p.Status < http.StatusInternalServerError && p.Status != http.StatusTooManyRequests
 
 	// After a failure, a status such as 404 may be false.
 	hasFailed := t.recorded != nil || errs.As[*Error](err) != nil || t.transientError() != nil

@@ -7,10 +7,10 @@ package vow
 // open transaction exists only on one connection of one process. Suppose that the first call writes, the process
 // restarts, and the second call begins a new branch of the same name. Its vote would commit half of the work.
 //
-// The rule is that a branch announces a random number, its enlistment, to the leader before it begins. A successor has
-// another number, upon which the leader rolls the transaction back. Each call also enlists a receipt, which is a branch
-// without work that the commit request must list. If the response to a call is lost, its writes are in the shared
-// branch although the initiator does not know of them, and the missing receipt prevents the commit.
+// The rule is that a branch announces a random number, its enlistment, to the leader before its first call responds. A
+// successor has another number, upon which the leader rolls the transaction back. Each call also enlists a receipt, which
+// is a branch without work that the commit request must list. If the response to a call is lost, its writes are in the
+// shared branch although the initiator does not know of them, and the missing receipt prevents the commit.
 
 import (
 	"context"
@@ -30,18 +30,32 @@ const (
 	endCall    = "release savepoint vow_call"
 )
 
-// enlistShared ends the operation that enlist has entered, with an access to the resource's shared branch.
-func (t *transaction) enlistShared(ctx context.Context, r *Resource) (*database.Access, error) {
+// sharesBranches reports whether this part of the transaction uses shared branches. It requires t.mu.
+func (t *transaction) sharesBranches() bool {
+	switch {
+	case t.initiator != nil:
+		return false
+	case t.service.hasMode:
+		return t.mode == SharedCalls && t.service.share != ShareNever
+	}
+	return t.service.share == ShareAlways
+}
+
+// enlistShared ends the operation that enlist has entered, with an access to the resource's shared branch. isListed
+// means that an earlier call has left one.
+func (t *transaction) enlistShared(ctx context.Context, view branchView, isListed bool) (*database.Access, error) {
 	ctx, cancel := context.WithDeadline(ctx, t.deadline)
 	defer cancel()
 
-	s, err := t.continueShared(ctx, r)
+	r := view.resource
+	s, err := t.takeOrBeginShared(ctx, r, isListed)
 	if err != nil {
 		return nil, t.leave(r.name, err, noUpdate)
 	}
 
 	access := s.access
-	err = t.leave(r.name, nil, func() {
+	access.Transaction = view
+	err = t.leave(r.name, s.active.Exec(ctx, beginCall), func() {
 		t.service.shared = append(t.service.shared, s)
 		t.accesses = append(t.accesses, access)
 	})
@@ -51,53 +65,29 @@ func (t *transaction) enlistShared(ctx context.Context, r *Resource) (*database.
 	return access, err
 }
 
-// continueShared takes or creates the resource's shared branch, and begins this request in it.
-func (t *transaction) continueShared(ctx context.Context, r *Resource) (*sharedBranch, error) {
-	if err := t.sendEnlistment(ctx, r, t.receipt(r), receiptEnlistment); err != nil {
-		return nil, err
-	}
-
+// takeOrBeginShared returns the resource's shared branch, with a new access. A new branch is not yet in the table.
+func (t *transaction) takeOrBeginShared(ctx context.Context, r *Resource, isListed bool) (*sharedBranch, error) {
 	fresh := newSharedBranch(t.xid, r)
-	s, err := t.process.takeShared(fresh.Key(), r.name, fresh)
-	if err != nil {
+	s, err := t.process.takeShared(fresh.Key(), r.name)
+	switch {
+	case err != nil:
 		return nil, err
+	case s == nil && isListed:
+		// In a new branch, the handler would miss the writes of earlier calls, and could respond with a false 404.
+		return nil, errs.SharedBranchUnreachable.With(r.name, "another process has it, or it was lost")
+	case s == nil:
+		return fresh, fresh.begin(ctx, t.deadline, database.Shared)
 	}
 
 	// Reject a duplicate or late request without harming the work of the others.
-	if s.paths[t.path] {
+	if s.paths[t.path] || s.isPrepared {
 		s.put()
 		return nil, errs.DuplicateCall.With(r.name)
 	}
-	if s.isPrepared {
-		s.put()
-		return nil, wire.Verdict{Verdict: "rolled_back", Reason: "voted_after_commit"}.AsError(t.name, RolledBack)
-	}
-	s.paths[t.path] = true
 
-	if s == fresh {
-		err = t.beginShared(ctx, s)
-	} else {
-		s.access = s.active.OpenAccess()
-	}
-	if err == nil {
-		err = s.active.Exec(ctx, beginCall)
-	}
-	if err != nil {
-		s.remove()
-		return nil, err
-	}
+	s.access = s.active.OpenAccess()
+	s.access.MarkWritten()
 	return s, nil
-}
-
-// beginShared enlists a new branch, and begins it. The enlistment comes first, because in the wrong process the
-// handler would miss the writes of earlier calls, and could respond with a false 404.
-func (t *transaction) beginShared(ctx context.Context, s *sharedBranch) error {
-	t.process.workers.Go(func() { s.watch(t.deadline) }) // if the client is closed, the enlistment fails
-
-	if err := t.sendEnlistment(ctx, s.resource, s.Branch, s.enlistment); err != nil {
-		return err
-	}
-	return s.begin(ctx, t.deadline)
 }
 
 // receipt returns the name of this request's receipt for the resource.
@@ -118,26 +108,83 @@ func (t *transaction) sendEnlistment(ctx context.Context, r *Resource, name stri
 	return t.checkAccepted(v, err)
 }
 
-// handOverShared keeps or reverts the request's work in its shared branches, and leaves them to later calls. It
-// returns their entries and those of the receipts for the response. The nonce 0 means that none has voted.
-func (t *transaction) handOverShared(ctx context.Context, keep bool) (list []wire.Preparation, err error) {
-	// Releasing the savepoint fails if the handler has swallowed an error that broke the branch.
-	statements := []string{revertCall, endCall}
-	if keep {
-		statements = []string{endCall}
+// handOverShared ends the request's use of its shared branches, after its success or its expected error. It returns the
+// entries for the response of the branches that it leaves to later calls. The nonce 0 means that none has voted.
+func (t *transaction) handOverShared(ctx context.Context, isSuccess bool,
+) (list []wire.Preparation, uses wire.Uses, err error) {
+	ctx, cancel := context.WithDeadline(ctx, t.deadline)
+	defer cancel()
+
+	for len(t.service.shared) > 0 {
+		s := t.service.shared[0]
+		isKept, err := t.endSharedCall(context.WithoutCancel(ctx), s, isSuccess)
+		if err == nil && isKept {
+			err = t.keepShared(ctx, s)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+
+		t.service.shared = t.service.shared[1:]
+		if !isKept {
+			s.remove()
+			continue
+		}
+		s.put()
+
+		r := s.resource
+		holder := r.signHolder(ctx, t.xid, t.service.instance)
+		list = append(list, wire.Preparation{Branch: s.Branch}, wire.Preparation{Branch: t.receipt(r)})
+		uses = append(uses, wire.Use{Name: r.escapedName, Kind: wire.Shared, Holder: holder})
 	}
-	for _, s := range t.service.shared {
-		if err := s.active.Exec(context.WithoutCancel(ctx), statements...); err != nil {
-			return nil, err
+	return list, uses, nil
+}
+
+// endSharedCall keeps or reverts the request's work in the branch, and reports whether the branch must stay.
+func (t *transaction) endSharedCall(ctx context.Context, s *sharedBranch, isSuccess bool) (isKept bool, err error) {
+	// A caller without a mode does not list its shared branches, so only an enlistment reveals a misrouted call.
+	isOptional := s.isNew() && t.service.hasMode
+	if !isSuccess {
+		if isOptional {
+			return false, nil
+		}
+		return true, s.active.Exec(ctx, revertCall, endCall)
+	}
+
+	// If a nested call has left the shared branch meanwhile, the initiator sends a commit in any case.
+	needsBranch := t.awaitsCommit() && t.uses.known.KindOf(s.resource.escapedName) != wire.Shared
+	if isOptional && !needsBranch {
+		if hasOnlyRead, err := s.access.HasOnlyRead(ctx); hasOnlyRead || err != nil {
+			return false, err
 		}
 	}
 
-	for _, s := range t.service.shared {
-		list = append(list, wire.Preparation{Branch: s.Branch}, wire.Preparation{Branch: t.receipt(s.resource)})
-		s.put()
+	// These fail too if the handler has swallowed an error that broke the branch.
+	if err := s.active.CheckConstraints(ctx); err != nil {
+		return false, err
 	}
-	t.service.shared = nil
-	return list, nil
+	return true, s.active.Exec(ctx, endCall)
+}
+
+// keepShared enlists the request's receipt. It also adds a new branch to the table, and enlists that.
+func (t *transaction) keepShared(ctx context.Context, s *sharedBranch) error {
+	r, isNew := s.resource, s.isNew()
+	s.paths[t.path] = true
+
+	if isNew {
+		if err := r.db.CheckCanPrepare(ctx); err != nil {
+			return err
+		}
+		if _, exists := t.process.shared.LoadOrStore(s.Key(), s); exists {
+			return errs.SharedInUse.With(r.name)
+		}
+		t.process.workers.Go(func() { s.watch(t.deadline) }) // if the client is closed, the enlistment fails
+	}
+
+	if err := t.sendEnlistment(ctx, r, t.receipt(r), receiptEnlistment); err != nil || !isNew {
+		return err
+	}
+	return t.sendEnlistment(ctx, r, s.Branch, s.enlistment)
 }
 
 // abandonShared rolls back the shared branches that the request has not handed over.

@@ -49,17 +49,16 @@ func newSharedBranch(xid string, r *Resource) *sharedBranch {
 	return s
 }
 
-// takeShared waits until the caller holds the branch with this key. If there is none, it adds and returns
-// fresh, which may be nil.
-func (p *process) takeShared(key, resource string, fresh *sharedBranch) (*sharedBranch, error) {
+// isNew reports whether the branch is in its first request, and therefore not yet in the client's table.
+func (s *sharedBranch) isNew() bool { return len(s.paths) == 0 }
+
+// takeShared waits until the caller holds the branch with this key. It returns nil if there is none.
+func (p *process) takeShared(key, resource string) (*sharedBranch, error) {
 	timeout := time.After(session.CallTimeout)
 	for {
 		entry, exists := p.shared.Load(key)
-		if !exists && fresh != nil {
-			entry, exists = p.shared.LoadOrStore(key, fresh)
-		}
 		if !exists {
-			return fresh, nil
+			return nil, nil
 		}
 
 		s := entry.(*sharedBranch)
@@ -81,7 +80,7 @@ func (s *sharedBranch) remove() {
 	if s.isActive() {
 		s.abort(context.Background())
 	}
-	s.resource.process.shared.Delete(s.Key())
+	s.resource.process.shared.CompareAndDelete(s.Key(), s)
 	s.expire()
 }
 

@@ -51,6 +51,9 @@ func (c *Client) Snapshot(ctx context.Context, databases []Database, fn func(con
 func (c *Client) SnapshotWith(ctx context.Context, databases []Database, options SnapshotOptions,
 	fn func(context.Context) error,
 ) error {
+	if err := awaitIfLate(ctx, "a snapshot"); err != nil {
+		return err
+	}
 	if isInTransaction(ctx) {
 		return errs.SnapshotRejected.With("the caller is inside a transaction, a step or another snapshot",
 			"take the snapshot before or after it")

@@ -72,6 +72,9 @@ func (tcc TCC[P]) finish(ctx context.Context, confirm bool, stored []byte) error
 // Try runs the action's try as a branch of the transaction in ctx. After an error, the transaction cannot
 // commit.
 func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
+	if err := awaitIfLate(ctx, a.name); err != nil {
+		return err
+	}
 	t, r := transactionOf(ctx), a.resource
 	if t == nil {
 		return noTransaction(ctx, a.name)

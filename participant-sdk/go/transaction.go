@@ -54,12 +54,16 @@ type transaction struct {
 	path       uint64
 	deadline   time.Time
 	registered bool            // the kind of the xid; see registered.go
+	mode       CallMode        // of its calls, unless their host has its own
 	initiator  *initiator      // nil in a called service
 	work       context.Context // ends when the function returns, or at the deadline
 
-	enlisting sync.Mutex // held while an xa branch begins
-	symptoms  symptoms
-	fences    fenceSet
+	enlisting   sync.Mutex    // held while an xa branch begins
+	sharedTurn  chan struct{} // has an element while a shared call is in flight
+	outcome     outcome
+	lateWorkLog sync.Once
+	symptoms    symptoms
+	fences      fenceSet
 
 	// mayHaveRegistered means that a vote may have added a branch to the registered transaction.
 	mayHaveRegistered atomic.Bool
@@ -72,16 +76,31 @@ type transaction struct {
 
 // initiator is the part of a transaction that exists only in the process that has begun it.
 type initiator struct {
-	session  *session.Session // has issued the xid
-	options  RunOptions
-	labels   []string
-	mayRetry bool // this is not the last attempt
+	session *session.Session // has issued the xid
+	options RunOptions
+	labels  []string
+	retryBy time.Time // no attempt follows a failure after this time, which is zero in the last one
 }
 
 // service is the part of a transaction that only a called service uses.
 type service struct {
-	share, allowUnused bool // the options of its routes
-	shared             []*sharedBranch
+	instance instance
+	hasMode  bool // false for a caller of release 0.2.0, or Seata's client
+
+	// These are the options of its routes.
+	share       SharePolicy
+	allowUnused bool
+
+	shared  []*sharedBranch
+	written []*Resource // those with an xa branch of its own that has not only read; see releaseReads
+}
+
+// outcome is the end of the whole transaction, as far as this process knows it; see outcome.go.
+type outcome struct {
+	voted       chan struct{} // closed when a called service has succeeded
+	polling     sync.Once
+	settled     chan struct{} // closed when isCommitted is final
+	isCommitted atomic.Bool   // the commit is also visible, or the wait for that has ended
 }
 
 // effects is everything that the function has done in the transaction.
@@ -97,22 +116,29 @@ type effects struct {
 	callbacks []func(context.Context) error // of AfterCommit
 	enclosing []*database.Tx                // were open when a saga or a callback was added; see checkEnclosing
 
-	remote       []wire.Preparation // the branches of other services
-	relayed      bool               // the handler's response had such branches
-	writtenHosts []string           // hosts that hold writes in unshared branches
+	remote           []wire.Preparation // the branches of other services
+	relayed          bool               // the handler's response had such branches
+	callsUntilBranch uint32             // the number of calls up to the latest one that has left a branch
+	uses             useLog
 }
 
-// symptoms are observations that explain a failure, or rule out a retry. Any goroutine may record them.
+// symptoms are observations that explain a failure. Any goroutine may record them.
 type symptoms struct {
-	hung         atomic.Bool           // the work was blocked until the deadline, as a retry would probably be
 	wroteBeside  atomic.Bool           // a write has left the transaction, on a database on which it has a branch
 	selfDeadlock atomic.Pointer[Error] // a statement has waited for an earlier call of this transaction
 }
 
 // newTransaction returns this process's part of a transaction. The session converts the deadline to the local clock.
 func (p *process) newTransaction(s *session.Session, name string, x wire.XID) *transaction {
-	deadline := s.LocalTime(x.DeadlineMs())
-	return &transaction{process: p, name: name, xid: x.String(), deadline: deadline, registered: x.Registered()}
+	return &transaction{
+		process:    p,
+		name:       name,
+		xid:        x.String(),
+		deadline:   s.LocalTime(x.DeadlineMs()),
+		registered: x.Registered(),
+		sharedTurn: make(chan struct{}, 1),
+		outcome:    outcome{voted: make(chan struct{}), settled: make(chan struct{})},
+	}
 }
 
 func transactionOf(ctx context.Context) *transaction {
@@ -137,6 +163,31 @@ func WithoutTransaction(ctx context.Context) context.Context {
 		scope.hidden = t
 	}
 	return withScope(ctx, scope)
+}
+
+func (t *transaction) isWorking() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.state == working
+}
+
+// hasReleasedLateWork reports whether the contexts of the transaction now count as contexts without one.
+func (t *transaction) hasReleasedLateWork() bool {
+	return t.process.config.DeferLateWork && t.outcome.isCommitted.Load()
+}
+
+// rejectLateWork returns the error for work that begins after the function has returned.
+func (t *transaction) rejectLateWork(what string) error {
+	err := errs.LateWork.With(what)
+	t.logLateWork(err)
+	return err
+}
+
+// logLateWork logs the first such error, because a goroutine often drops it while the transaction commits.
+func (t *transaction) logLateWork(err error) {
+	t.lateWorkLog.Do(func() {
+		t.process.log.Error("work has outlived its transaction, and has failed", "name", t.name, "xid", t.xid, "error", err)
+	})
 }
 
 // stopWork rejects further work, and takes the connections back from the application. Further calls do nothing.
@@ -202,7 +253,7 @@ func (t *transaction) enter(what string, update func()) error {
 	defer t.mu.Unlock()
 
 	if t.state != working {
-		return errs.TransactionFinished.With(what)
+		return t.rejectLateWork(what)
 	}
 	t.pending++
 	update()
@@ -270,9 +321,17 @@ func (t *transaction) noteEnclosing(exceptions []*database.Tx) {
 	}
 }
 
-// checkEnclosing fails if a saga or a callback may belong to a Tx that has rolled back. Dropping it would be wrong if
-// that Tx is another goroutine's. The work must have stopped.
+// checkEnclosing fails if a call, a saga or a callback may belong to work that the application has rolled back. A call
+// cannot be reverted, and dropping the others would be wrong if the Tx is another goroutine's. The work must have stopped.
 func (t *transaction) checkEnclosing() error {
+	for _, access := range t.accesses {
+		if access.HasRevertedCall() {
+			return errs.BadOptions.With(
+				"a savepoint or database session of "+access.DB.Name+" has rolled back, which cannot revert the call inside it",
+				"call the service before or after it, or return the error from the transaction")
+		}
+	}
+
 	for _, tx := range t.enclosing {
 		if tx.IsUndone {
 			return errs.BadOptions.With(

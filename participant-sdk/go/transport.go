@@ -13,11 +13,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/errs"
-	"vow.invalid/vow/internal/wire"
 )
 
 const defaultMaxBody = 16 << 20
@@ -36,15 +34,17 @@ var retryableStatuses = []int{
 	http.StatusGatewayTimeout,
 }
 
-// maxIdleLanes limits the connections to each sticky host that a Transport keeps between transactions.
+// maxIdleLanes limits the connections to each host that a Transport keeps for shared calls between transactions.
 const maxIdleLanes = 100
 
 // Transport is an [http.RoundTripper] that adds a request to the transaction in its context. Requests without
 // a transaction pass unchanged. In a local transaction, such as that of a step or a try, a POST, PUT, PATCH or
 // DELETE to a participating host fails and prevents the commit, because a rollback would not undo it.
 //
-// After any status other than 2xx, the transaction cannot commit, unless the caller [Expect]s it. The
-// application still receives the response; see [CheckResponse]. Transport follows the redirects 307 and 308
+// After any status other than 2xx, or a 2xx that the service has marked as a failure, the transaction cannot commit,
+// unless the caller [Expect]s it. The application still receives the response; see [CheckResponse].
+//
+// Transport follows the redirects 307 and 308
 // within one origin. Any other redirect is an error, because it would change the request or disclose the
 // transaction.
 //
@@ -56,9 +56,9 @@ type Transport struct {
 	// Hosts lists the services that take part, each as "HOST", "HOST:PORT" or "*.DOMAIN". In a transaction, a
 	// request to any other host fails before it is sent.
 	Hosts []string
-	// StickyHosts also take part. A transaction sends its requests to such a host over one connection, so that
-	// they reach the process that holds its shared branches. Base must then be an *http.Transport.
-	StickyHosts []string
+	// SharedHosts and SeparateHosts also take part. Their calls have the mode [SharedCalls] or [SeparateCalls], whatever
+	// RunOptions.Calls says.
+	SharedHosts, SeparateHosts []string
 	// SeataHosts take part through Seata's client instead of a Vow SDK, and only in registered transactions.
 	// See [Seata] for their rules.
 	SeataHosts []string
@@ -73,48 +73,79 @@ type Transport struct {
 }
 
 // RoundTrip implements [http.RoundTripper].
-func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, err error) {
-	ctx := request.Context()
-	txn := transactionOf(ctx)
-	if err := t.checkWrite(request); err != nil {
-		if request.Body != nil {
-			request.Body.Close()
-		}
+func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	txn, err := t.admit(request)
+	if err != nil {
+		closeBody(request)
 		return nil, err
 	}
-	if txn == nil && !t.Mandatory {
+	if txn == nil {
 		return t.base().RoundTrip(request)
 	}
 
-	if isListed(t.SeataHosts, request.URL) {
+	ctx, address := request.Context(), request.URL
+	if isListed(t.SeataHosts, address) {
 		ctx = Seata(ctx)
 	}
+	c := &call{txn: txn, target: targetOf(request), peer: address.Host, mode: t.modeOf(txn, address), isSeata: isSeataCall(ctx)}
 
-	sent := false
-	target := request.Method + " " + request.URL.Host + request.URL.Path
-	base, err := t.route(txn, target, request.URL)
-	if err == nil {
-		err = Call(ctx, target, func(ctx context.Context, headers map[string]string) (branches string, err error) {
-			sent = true
-			response, branches, err = t.send(txn, base, withHeaders(ctx, request, headers))
-			return branches, err
-		})
-	}
+	var response *http.Response
+	var isSent, isRejected bool
+	err = c.run(ctx, func(ctx context.Context, headers map[string]string) (_ map[string]string, err error) {
+		isSent = true
+		response, err = t.send(c, withHeaders(ctx, request, headers))
+		if err != nil {
+			return nil, err
+		}
 
-	// Pass on a response with an error status, so that the application can read it. Unless the status was
-	// expected, it has already failed the transaction.
-	hasErrorStatus := response != nil && response.StatusCode >= http.StatusBadRequest
-	if err == nil || hasErrorStatus {
+		headers, err = completion(ctx, response)
+		isRejected = err != nil
+		return headers, err
+	})
+
+	// Pass on an error response, so that the application can read it. It has already failed the transaction.
+	if err == nil || (isRejected && response.StatusCode/100 != 3) {
 		return response, nil
 	}
 
 	// A RoundTripper that fails must leave no body open.
 	if response != nil {
 		response.Body.Close()
-	} else if !sent && request.Body != nil {
-		request.Body.Close()
+	} else if !isSent {
+		closeBody(request)
 	}
 	return nil, err
+}
+
+func targetOf(request *http.Request) string {
+	return request.Method + " " + request.URL.Host + request.URL.Path
+}
+
+func closeBody(request *http.Request) {
+	if request.Body != nil {
+		request.Body.Close()
+	}
+}
+
+// admit returns the transaction that a request joins, or nil if it passes unchanged. An error prevents the commit.
+func (t *Transport) admit(request *http.Request) (*transaction, error) {
+	ctx := request.Context()
+	if err := awaitIfLate(ctx, targetOf(request)); err != nil {
+		return nil, err
+	}
+	if err := t.checkWrite(request); err != nil {
+		return nil, err
+	}
+
+	txn := transactionOf(ctx)
+	switch {
+	case txn == nil && t.Mandatory:
+		return nil, errs.WithRemedy(errs.TransactionRequired.With(targetOf(request)),
+			"pass the context from Client.Run; in a step, a TCC callback or Local, use a Transport without Mandatory")
+	case txn != nil && !t.takesPart(request.URL):
+		return nil, database.PreventCommit(ctx, errs.HostNotListed.With(request.URL.Host))
+	}
+	return txn, nil
 }
 
 // checkWrite rejects a write to a participating service that would survive the rollback of the caller's work.
@@ -135,27 +166,18 @@ func (t *Transport) checkWrite(request *http.Request) error {
 func (t *Transport) base() http.RoundTripper { return cmp.Or(t.Base, http.DefaultTransport) }
 
 func (t *Transport) takesPart(address *url.URL) bool {
-	return isListed(t.Hosts, address) || isListed(t.StickyHosts, address) || isListed(t.SeataHosts, address)
+	return isListed(t.Hosts, address) || isListed(t.SeataHosts, address) ||
+		isListed(t.SharedHosts, address) || isListed(t.SeparateHosts, address)
 }
 
-// route returns the transport for a request that needs a transaction. An error prevents the commit.
-func (t *Transport) route(txn *transaction, target string, address *url.URL) (base http.RoundTripper, err error) {
+func (t *Transport) modeOf(txn *transaction, address *url.URL) CallMode {
 	switch {
-	case txn == nil:
-		return nil, errs.WithRemedy(errs.TransactionRequired.With(target),
-			"pass the context from Client.Run; in a step, a TCC callback or Local, use a Transport without Mandatory")
-	case isListed(t.StickyHosts, address):
-		base, err = t.laneOf(txn)
-	case t.takesPart(address):
-		base = t.base()
-	default:
-		err = errs.HostNotListed.With(address.Host)
+	case isListed(t.SharedHosts, address):
+		return SharedCalls
+	case isListed(t.SeparateHosts, address):
+		return SeparateCalls
 	}
-
-	if err != nil {
-		txn.Fail(err)
-	}
-	return base, err
+	return txn.mode
 }
 
 // isListed reports whether an element of hosts matches the URL.
@@ -178,21 +200,18 @@ func isListed(hosts []string, address *url.URL) bool {
 	})
 }
 
-// laneOf returns a transport that has one connection to each host, and serves no other transaction until this
-// one's function returns. Another transaction could occupy the connection while it waits for this one's locks.
-func (t *Transport) laneOf(txn *transaction) (http.RoundTripper, error) {
-	base, ok := t.base().(*http.Transport)
-	if !ok {
-		return nil, errs.BadOptions.With("Transport.StickyHosts needs an *http.Transport as Transport.Base",
-			"wrap other transports around the vow.Transport")
-	}
-
+// laneOf returns a transport for shared calls. Its one connection to each host keeps them in one process, even if
+// several share a port and so cannot forward to each other.
+//
+// It serves no other transaction until this one's function returns. Another transaction could occupy the connection
+// while it waits for this one's locks.
+func (t *Transport) laneOf(txn *transaction, base *http.Transport) *http.Transport {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	lane := t.lanes[txn]
 	if lane != nil {
-		return lane, nil
+		return lane
 	}
 
 	if last := len(t.idle) - 1; last >= 0 {
@@ -209,7 +228,7 @@ func (t *Transport) laneOf(txn *transaction) (http.RoundTripper, error) {
 	}
 	t.lanes[txn] = lane
 	context.AfterFunc(txn.work, func() { t.releaseLane(txn) })
-	return lane, nil
+	return lane
 }
 
 func (t *Transport) releaseLane(txn *transaction) {
@@ -225,40 +244,61 @@ func (t *Transport) releaseLane(txn *transaction) {
 	}
 }
 
-// send makes one call, and returns its response and the results for Call.
-func (t *Transport) send(txn *transaction, base http.RoundTripper, request *http.Request,
-) (response *http.Response, branches string, err error) {
-	ctx, host := request.Context(), request.URL.Host
-	txn.warnIfWritten(ctx, host)
+// send transmits the request of a call.
+func (t *Transport) send(c *call, request *http.Request) (*http.Response, error) {
+	base := t.base()
+	plain, isPlain := base.(*http.Transport)
+	hasLane := c.mode == SharedCalls && isPlain
+	if hasLane {
+		base = t.laneOf(c.txn, plain)
+	}
 
-	if txn.registered {
+	if c.txn.registered {
 		preventReplay(request)
 	}
 	client := &http.Client{Transport: base, CheckRedirect: checkRedirect}
-	response, err = client.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
-		return nil, "", errors.Unwrap(err) // the application's client adds the URL
+		return nil, errors.Unwrap(err) // the application's client adds the URL
 	}
 
 	// Read the body now. Left unread, it would block the connection, and closing it would close the connection.
-	if isListed(t.StickyHosts, request.URL) {
+	if hasLane {
 		peek(response, defaultMaxBody)
 	}
+	return response, nil
+}
 
-	branches = strings.Join(response.Header.Values(BranchesHeader), ",")
+// completion returns the results of a [SendFunc] for a response.
+func completion(ctx context.Context, response *http.Response) (map[string]string, error) {
+	header := headerOf(response.Header)
+	branches := header(BranchesHeader)
+
+	// A failure with the status 2xx has its branches in another header, so that no caller can mistake it for a success.
+	isMarked := isMarkedResponse(response)
+	if isMarked {
+		branches = header(failedHeader)
+	}
+
 	expected, _ := ctx.Value(expectKey{}).([]int)
-	isExpected := response.StatusCode/100 == 4 && slices.Contains(expected, response.StatusCode)
-	if isExpected && IsRolledBack(ctx, branches) {
-		return response, branches, nil
+	isExpected := (isMarked || response.StatusCode/100 == 4) && slices.Contains(expected, response.StatusCode)
+	if !isExpected || !IsRolledBack(ctx, branches) {
+		if err := CheckResponse(response); err != nil {
+			return nil, err
+		}
 	}
-	if err := CheckResponse(response); err != nil {
-		return response, "", err
-	}
+	return map[string]string{BranchesHeader: branches, resourcesHeader: header(resourcesHeader)}, nil
+}
 
-	if isUnsafe(request.Method) && hasPrepared(branches) {
-		txn.noteWritten(host)
-	}
-	return response, branches, nil
+// isMarkedResponse reports whether a service has rolled back a request although its status is 2xx.
+func isMarkedResponse(response *http.Response) bool {
+	return response.StatusCode/100 == 2 && headerOf(response.Header)(failedHeader) != ""
+}
+
+// headerOf returns a function that joins all values of a header. An empty first one must not hide a context, which a
+// proxy would pass on.
+func headerOf(header http.Header) func(name string) string {
+	return func(name string) string { return strings.Join(header.Values(name), ",") }
 }
 
 // preventReplay keeps net/http from sending the request again when a reused connection closes without a response.
@@ -281,67 +321,35 @@ func isUnsafe(method string) bool {
 	return slices.Contains([]string{http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}, method)
 }
 
-// noteWritten remembers that the host holds writes in a branch that later calls cannot continue.
-func (t *transaction) noteWritten(host string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.writtenHosts = append(t.writtenHosts, host)
-}
-
-func (t *transaction) warnIfWritten(ctx context.Context, host string) {
-	t.mu.Lock()
-	isWritten := slices.Contains(t.writtenHosts, host)
-	t.mu.Unlock()
-
-	if !isWritten {
-		return
-	}
-
-	remedy := "set ServeOptions.Share in the service, and list it in Transport.StickyHosts"
-	if t.registered {
-		remedy = "if both calls use the same rows, do their work in one call"
-	}
-	t.process.warnOnce(ctx, "a transaction calls a service again after a write; the call cannot see that write, "+
-		"and waits for its locks; "+remedy, "host", host)
-}
-
 type expectKey struct{}
 
 // Expect returns a context for a request whose caller handles these 4xx statuses, such as 404. If the service
 // has rolled back the request and responds with one of them, the transaction can still commit.
+//
+// A status of 2xx stands for the failures that a service reports with it; see ServeOptions.IsFailure.
 func Expect(ctx context.Context, statuses ...int) context.Context {
 	return context.WithValue(ctx, expectKey{}, statuses)
 }
 
-// IsRolledBack reports whether the [BranchesHeader] of an error response confirms that the service has rolled
-// back the request. If the application expects that error, the function of [Call] returns the header instead.
-//
-// It is false for a call to a [Seata] service, which may have registered a branch before it failed.
-func IsRolledBack(ctx context.Context, branches string) bool {
-	_, valid := wire.ParseBranches(branches)
-	return valid && !hasPrepared(branches) && !isSeataCall(ctx)
-}
-
-// hasPrepared reports whether a header lists any branch other than a shared one.
-func hasPrepared(branches string) bool {
-	list, _ := wire.ParseBranches(branches)
-	return slices.ContainsFunc(list, func(p wire.Preparation) bool { return p.Nonce != 0 })
-}
-
-// withHeaders returns a copy of the request with the SDK's headers. The application's own take precedence,
-// except for those that name the transaction.
+// withHeaders returns a copy of the request with the SDK's headers. The application's own trace takes precedence.
 func withHeaders(ctx context.Context, original *http.Request, headers map[string]string) *http.Request {
 	request := original.Clone(ctx)
 	request.RequestURI = "" // a proxy keeps it, and http.Client rejects it
 
-	// Applications for Seata often bypass the canonical spelling of its header, and Set would then add a second one.
-	maps.DeleteFunc(request.Header, func(name string, _ []string) bool { return strings.EqualFold(name, XIDHeader) })
+	// Applications for Seata often bypass the canonical spelling of its header, and proxies copy their request's headers.
+	maps.DeleteFunc(request.Header, func(name string, _ []string) bool {
+		name = strings.ToLower(name)
+		return name == "tx_xid" || name == "tx-xid" || name == forwardedHeader
+	})
 
 	for name, value := range headers {
-		if name == ContextHeader || request.Header.Get(name) == "" {
+		if name != "traceparent" || request.Header.Get(name) == "" {
 			request.Header.Set(name, value)
 		}
 	}
+
+	// A cache could replay a response without its work, or show uncommitted data to other clients.
+	request.Header.Set("Cache-Control", "no-cache, no-store")
 	return request
 }
 
@@ -355,9 +363,12 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// CheckResponse returns nil for a status of 2xx, and otherwise a [*Problem]. A body of plain text becomes its
-// Detail. The body remains readable.
+// CheckResponse returns a [*Problem] if the status is not 2xx, or if the service has marked the response as a failure.
+// A body of plain text, or of such a marked response, becomes its Detail. The body remains readable.
 func CheckResponse(response *http.Response) error {
+	if isMarkedResponse(response) {
+		return &Problem{Status: response.StatusCode, Detail: cmp.Or(startOfBody(response), response.Status)}
+	}
 	if response.StatusCode/100 == 2 {
 		return nil
 	}
@@ -369,13 +380,16 @@ func CheckResponse(response *http.Response) error {
 		// Ignore any text that outer middleware has appended. If the body is invalid, the status suffices.
 		_ = json.NewDecoder(bytes.NewReader(peek(response, maxProblemBytes))).Decode(p)
 	case strings.HasPrefix(contentType, "text/plain"):
-		text := strings.ToValidUTF8(string(peek(response, maxDetailBytes)), "")
-		p.Detail = cmp.Or(strings.TrimSpace(text), p.Detail)
+		p.Detail = cmp.Or(startOfBody(response), p.Detail)
 	}
 
 	// The body may have named another status.
 	p.Status = response.StatusCode
 	return p
+}
+
+func startOfBody(response *http.Response) string {
+	return strings.TrimSpace(strings.ToValidUTF8(string(peek(response, maxDetailBytes)), ""))
 }
 
 // peek returns the start of the body without consuming it.
@@ -386,86 +400,4 @@ func peek(response *http.Response, limit int64) []byte {
 		io.Closer
 	}{io.MultiReader(bytes.NewReader(start), response.Body), response.Body}
 	return start
-}
-
-// Call extends the transaction in ctx to a request over any protocol. [Transport] uses it for HTTP.
-//
-// send must transmit the headers, and return the response's [BranchesHeader]. If the service responds with an
-// error, send returns one that wraps a [*Problem]; any other error means that there was no response. After an
-// error, the transaction cannot commit.
-//
-// If the transaction [IsRegistered], send must not repeat the request. A [Seata] service returns no header.
-func Call(ctx context.Context, target string,
-	send func(ctx context.Context, headers map[string]string) (branches string, err error),
-) error {
-	t := transactionOf(ctx)
-	if t == nil {
-		return errs.TransactionRequired.With(target)
-	}
-
-	isSeata := isSeataCall(ctx)
-	if isSeata && !t.registered {
-		return database.PreventCommit(ctx, errs.SeataNeedsRegistered.With(target))
-	}
-
-	// Each call has its own path, from which the called service derives the names of its branches.
-	var index uint32
-	err := t.enter(target, func() {
-		index = t.calls
-		t.calls++
-	})
-	if err != nil {
-		return err
-	}
-	headers := map[string]string{ContextHeader: wire.FormatContext(t.xid, wire.CallPath(t.path, index)), XIDHeader: t.xid}
-	if traceparent := t.process.traceparent(ctx); traceparent != "" {
-		headers["traceparent"] = traceparent
-	}
-
-	// Apply the deadline even to a context that hides it, as Gin's does. The response's body outlives this function.
-	if ctx.Done() == nil {
-		ctx = context.WithoutCancel(ctx) // cancel would otherwise read Gin's context while Gin changes it
-	}
-	ctx, cancel := context.WithDeadline(ctx, t.deadline)
-	context.AfterFunc(t.work, cancel)
-
-	header, err := send(ctx, headers)
-	branches, valid := wire.ParseBranches(header)
-	if p := errs.As[*Problem](err); p != nil {
-		err = serviceFailure(target, p, err)
-	} else if err != nil {
-		unreachable := errs.ServiceUnreachable
-		unreachable.Message = "no response from %v: %v" // this SDK never repeats a call, so it counts no attempts
-		err = unreachable.With(target, err)
-		if !time.Now().Before(t.deadline) {
-			t.symptoms.hung.Store(true)
-		}
-	} else if !valid && !isSeata {
-		err = errs.BadResponse.With(target + " sent no valid " + BranchesHeader + " header")
-	}
-
-	return t.leave(target, err, func() { t.addRemote(branches) })
-}
-
-// addRemote adds the branches of a response, unless they have registered themselves. It requires t.mu.
-func (t *transaction) addRemote(branches []wire.Preparation) {
-	if !t.registered {
-		t.remote = append(t.remote, branches...)
-	}
-}
-
-// serviceFailure returns the Error for the error response of a service. err wraps p.
-func serviceFailure(target string, p *Problem, err error) *Error {
-	code := ""
-	if p.Code != "" {
-		code = p.Code + ": "
-	}
-	remedy := "check the request and the service's log"
-	if p.Retryable {
-		remedy = "the transaction is rolled back"
-	}
-
-	failure := errs.ServiceFailed.RetryableIf(p.Retryable).With(target, code, err, cmp.Or(p.Remedy, remedy))
-	errs.SetClass(failure, ErrRolledBack)
-	return failure
 }

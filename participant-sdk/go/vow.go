@@ -10,6 +10,9 @@
 package vow
 
 import (
+	"fmt"
+	"math/rand/v2"
+
 	"vow.invalid/vow/internal/async"
 	"vow.invalid/vow/internal/errs"
 	"vow.invalid/vow/internal/session"
@@ -26,6 +29,7 @@ func NewClient(config Config) (*Client, error) {
 	workers := async.NewGroup()
 	p := &process{
 		tracing:  tracing{config.Tracer},
+		id:       fmt.Sprintf("%016x", rand.Uint64()),
 		config:   config,
 		log:      config.Logger.With("component", "vow"),
 		workers:  workers,

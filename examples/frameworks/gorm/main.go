@@ -52,7 +52,6 @@ func run() error {
 
 	begin := vow.ServeOptions{Mode: vow.Required, Timeout: 10 * time.Second, MaxAttempts: 5}
 	join := vow.ServeOptions{Mode: vow.Mandatory, Trusted: isBank}
-	share := vow.ServeOptions{Mode: vow.Mandatory, Trusted: isBank, Share: true}
 
 	gin.SetMode(gin.ReleaseMode)
 	router := gin.New()
@@ -60,7 +59,7 @@ func run() error {
 	router.POST("/transfers", vowgin.Handler(client, begin, b.transfer))
 	router.POST("/deposits", vowgin.Middleware(client, join), b.deposit)
 
-	accounts := router.Group("/accounts", vowgin.Middleware(client, share))
+	accounts := router.Group("/accounts", vowgin.Middleware(client, join))
 	accounts.POST("", b.openAccount)
 	accounts.GET("/:id", b.getAccount)
 

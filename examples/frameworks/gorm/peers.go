@@ -16,14 +16,14 @@ import (
 // peers calls other banks. The transport adds each request to the transaction of its context.
 type peers struct {
 	http             *http.Client
-	urls, stickyURLs map[string]string // by the bank's name
+	urls, sharedURLs map[string]string // by the bank's name
 }
 
-func newPeers(list, stickyList string) *peers {
+func newPeers(list, sharedList string) *peers {
 	urls, hosts := parsePeers(list)
-	stickyURLs, stickyHosts := parsePeers(stickyList)
-	transport := &vow.Transport{Hosts: hosts, StickyHosts: stickyHosts}
-	return &peers{http: &http.Client{Transport: transport}, urls: urls, stickyURLs: stickyURLs}
+	sharedURLs, sharedHosts := parsePeers(sharedList)
+	transport := &vow.Transport{Hosts: hosts, SharedHosts: sharedHosts}
+	return &peers{http: &http.Client{Transport: transport}, urls: urls, sharedURLs: sharedURLs}
 }
 
 // parsePeers parses a list such as "north=http://127.0.0.1:8001,south=http://127.0.0.1:8002".
@@ -46,7 +46,7 @@ func (p *peers) deposit(ctx context.Context, bank string, deposit depositRequest
 
 // openAccount returns the new account, or errAccountExists.
 func (p *peers) openAccount(ctx context.Context, bank string, deposit depositRequest) (account Account, err error) {
-	accounts := p.stickyURLs[bank] + "/accounts"
+	accounts := p.sharedURLs[bank] + "/accounts"
 	url := fmt.Sprintf("%s/%d", accounts, deposit.Account)
 
 	err = p.send(vow.Expect(ctx, http.StatusNotFound), http.MethodGet, url, nil, &account)

@@ -140,7 +140,8 @@ func (s *service) postOrder(w http.ResponseWriter, r *http.Request) {
 
 func (s *service) getOrder(w http.ResponseWriter, r *http.Request) {
 	var found order
-	err := s.client.Run(r.Context(), "get-order", func(ctx context.Context) (err error) {
+	options := vow.RunOptions{MaxAttempts: 3}
+	err := s.client.RunWith(r.Context(), "get-order", options, func(ctx context.Context) (err error) {
 		found, err = s.find(ctx, r.PathValue("id"))
 		return err
 	})

@@ -8,11 +8,16 @@ package adapter
 import (
 	"context"
 	"database/sql"
+	"errors"
 )
 
 // ContextKey is the key under which a context carries its transaction, for the adapters of web frameworks. It is
 // a string, because a framework's own context type, such as Gin's, may look up no other keys.
 const ContextKey = "vow.invalid/vow.scope"
+
+// ErrRouteAgain matches an error of [Access.Run] if the transaction has ended before a statement in autocommit mode got
+// its turn. That statement is late work, so the adapter must start again with [Router.Route].
+var ErrRouteAgain = errors.New("the transaction has ended before the statement was sent")
 
 // Router decides where the application's statements on one database run.
 type Router interface {

@@ -4,6 +4,7 @@ package integration
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -65,6 +66,11 @@ func Example_services() {
 	err := placeOrder(background, orders.Client, orders.db, server.URL)
 	fmt.Println(err, orders.balance(), payments.balance())
 	// Output: <nil> 90 110
+}
+
+func hasErrorCode(status int, header http.Header, body []byte) bool {
+	var envelope struct{ Code int }
+	return json.Unmarshal(body, &envelope) == nil && envelope.Code != 0
 }
 
 func chargeHandler(client *vow.Client, db *vowpgx.Pool) http.Handler {

@@ -112,8 +112,8 @@ func TestGRPCOptions(t *testing.T) {
 			func(ctx context.Context, _ string) error { return s.withdraw(ctx) })
 		return call
 	}
-	callTwice := func(call rpcCall) error {
-		return s.RunWith(background, "twice", once, func(ctx context.Context) error {
+	callTwice := func(call rpcCall, options vow.RunOptions) error {
+		return s.RunWith(background, "twice", options, func(ctx context.Context) error {
 			return errors.Join(call(ctx, ""), call(ctx, ""))
 		})
 	}
@@ -125,11 +125,12 @@ func TestGRPCOptions(t *testing.T) {
 	expect(t, "vow-code", trailer["vow-code"][0], "VOW-5008")
 	expect(t, "vow-retryable", trailer["vow-retryable"][0], "false")
 	expect(t, "the presence of a remedy", trailer["vow-remedy-bin"][0] != "", true)
-	expect(t, "the status of an untrusted caller", status.Code(callTwice(mandatory)), codes.PermissionDenied)
+	expect(t, "the status of an untrusted caller", status.Code(callTwice(mandatory, once)), codes.PermissionDenied)
 
-	shared := start(vowgrpc.ServerOptions{Trusted: trustAll, Share: true}, vowgrpc.ClientOptions{Mandatory: true})
+	shared := start(vowgrpc.ServerOptions{Trusted: trustAll}, vowgrpc.ClientOptions{Mandatory: true})
 	expectCode(t, shared(background, ""), "VOW-5065")
-	expectError(t, callTwice(shared), nil)
+	expectText(t, fmt.Sprint(callTwice(shared, once)), "VOW-5060")
+	expectError(t, callTwice(shared, sharing), nil)
 	s.expectBalance(t, 80)
 
 	required := start(vowgrpc.ServerOptions{Mode: vow.Required}, vowgrpc.ClientOptions{})

@@ -111,11 +111,6 @@ func confirmOrder(ctx context.Context, sendMail func(ctx context.Context, text s
 	})
 }
 
-var (
-	sharingOptions  = vow.ServeOptions{Share: true}                     // in the service, beside Trusted
-	stickyTransport = &vow.Transport{StickyHosts: []string{"payments"}} // in the caller
-)
-
 func recordPurchase(ctx context.Context, client *vow.Client, orders *vowsql.Database, db *gorm.DB) error {
 	return client.Run(ctx, "record-purchase", func(ctx context.Context) error {
 		var purchase Purchase

@@ -294,7 +294,7 @@ func TestRequestThatIsRepeatedBelowTheTransportHasARemedy(t *testing.T) {
 	s := startService(t, vow.Config{})
 	db := openSQL(t, s.Client, "pgx", vow.DBOptions{LockTimeout: 50 * time.Millisecond})
 	handler := s.Middleware(internal)(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		db.scanInt(r.Context(), "SELECT 1")
+		vow.Must(db.ExecContext(r.Context(), "UPDATE account SET balance = 0 WHERE false"))
 	}))
 
 	_, err := s.post(serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -165,40 +165,21 @@ func TestRouteAddsItsOptionsToThoseOfTheServer(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.Handle("/unused", nothing)
 	mux.Handle("/allowed", s.Middleware(vow.ServeOptions{AllowUnused: true})(nothing))
-	mux.Handle("/shared", s.Middleware(vow.ServeOptions{Share: true})(paymentsHandler(s.Client, s.db)))
+	mux.Handle("/unshared", s.Middleware(vow.ServeOptions{Share: vow.ShareNever})(paymentsHandler(s.Client, s.db)))
 	address := s.route(t, vow.ServeOptions{}, mux.ServeHTTP)
 
 	_, err := s.post(address+"/unused", once)
 	expectText(t, fmt.Sprint(err), "VOW-5066")
 
-	expectError(t, s.RunWith(background, "calls", once, func(ctx context.Context) error {
-		for _, request := range []string{"GET /unused", "POST /allowed", "POST /shared", "POST /shared"} {
+	expectError(t, s.RunWith(background, "calls", sharing, func(ctx context.Context) error {
+		for _, request := range []string{"GET /unused", "POST /allowed", "POST /unshared"} {
 			method, path, _ := strings.Cut(request, " ")
 			expect(t, request, vow.Must(send(ctx, services, method, address+path, "")), "200")
 		}
+		expect(t, "the prepared branches", s.prepared(), 1)
 		return nil
 	}), nil)
-	s.expectBalance(t, 120)
-}
-
-func TestSecondCallAfterAnUnsharedWriteWarnsOnce(t *testing.T) {
-	var log logBuffer
-	s := startService(t, vow.Config{Logger: log.logger()})
-	read := func(_ http.ResponseWriter, r *http.Request) { vow.Must(s.db.Exec(r.Context(), "SELECT 1")) }
-	unshared, shared := s.route(t, vow.ServeOptions{}, read), s.route(t, vow.ServeOptions{Share: true}, read)
-	warningsAfter := func(address string, methods ...string) int {
-		expectError(t, s.Run(background, "calls", func(ctx context.Context) error {
-			for _, method := range methods {
-				vow.Must(send(ctx, services, method, address, ""))
-			}
-			return nil
-		}), nil)
-		return log.count("ServeOptions.Share")
-	}
-
-	expect(t, "the warnings for a shared branch", warningsAfter(shared, "POST", "GET"), 0)
-	expect(t, "the warnings for a read and a write", warningsAfter(unshared, "GET", "POST"), 0)
-	expect(t, "the warnings for a write and two reads", warningsAfter(unshared, "POST", "GET", "GET"), 1)
+	s.expectBalance(t, 110)
 }
 
 // startBalancer returns the URL of a TCP balancer that sends each connection to the next backend.
@@ -225,7 +206,7 @@ func startBalancer(t *testing.T, backends []string) string {
 }
 
 // An ordinary transport opens another connection for a parallel call, and after a body that was not read.
-func TestStickyHostKeepsOneConnectionBehindABalancer(t *testing.T) {
+func TestSharedHostKeepsOneConnectionBehindABalancer(t *testing.T) {
 	s := startService(t, vow.Config{})
 	var backends []string
 	for i := range 4 {
@@ -235,7 +216,7 @@ func TestStickyHostKeepsOneConnectionBehindABalancer(t *testing.T) {
 		}))
 	}
 	address := startBalancer(t, backends)
-	client := &http.Client{Transport: &vow.Transport{StickyHosts: []string{"127.0.0.1"}}}
+	client := &http.Client{Transport: &vow.Transport{SharedHosts: []string{"127.0.0.1"}}}
 
 	backendsOfCalls := func(ctx context.Context) map[string]bool {
 		reached := make([]string, 4)
@@ -271,10 +252,10 @@ func TestStickyHostKeepsOneConnectionBehindABalancer(t *testing.T) {
 func TestCloseRollsBackAnIdleSharedBranch(t *testing.T) {
 	orders, payments := startService(t, vow.Config{}), startService(t, vow.Config{})
 	observer := payments.connect(t)
-	address := payments.route(t, vow.ServeOptions{Share: true}, paymentsHandler(payments.Client, payments.db).ServeHTTP)
+	address := payments.route(t, vow.ServeOptions{}, paymentsHandler(payments.Client, payments.db).ServeHTTP)
 
 	abandon := errors.New("the service has stopped")
-	expectError(t, orders.Run(background, "pay", func(ctx context.Context) error {
+	expectError(t, orders.RunWith(background, "pay", sharing, func(ctx context.Context) error {
 		expect(t, "the response", vow.Must(send(ctx, services, "POST", address, "")), "200")
 		payments.Client.Close()
 		vow.Must(observer.Exec(background, "SELECT 1 FROM account WHERE id = 1 FOR UPDATE NOWAIT"))
@@ -294,7 +275,7 @@ func TestAfterCommitInTheInitiator(t *testing.T) {
 	// Only the callbacks of the attempt that commits run, even after one of them has failed.
 	attempts := 0
 	var finished context.Context
-	expectError(t, s.Run(background, "withdraw", func(ctx context.Context) error {
+	expectError(t, s.RunWith(background, "withdraw", twice, func(ctx context.Context) error {
 		finished = ctx
 		expectError(t, vow.AfterCommit(ctx, func(context.Context) error { panic("bug") }), nil)
 		expectError(t, vow.AfterCommit(ctx, observe), nil)
@@ -314,10 +295,10 @@ func TestAfterCommitInTheInitiator(t *testing.T) {
 }
 
 func TestAfterCommitInACalledService(t *testing.T) {
-	for _, share := range []bool{false, true} {
+	for _, options := range []vow.RunOptions{once, sharing} {
 		orders, payments := startService(t, vow.Config{}), startService(t, vow.Config{})
 		seen := make(chan string, 3)
-		address := payments.route(t, vow.ServeOptions{Share: share}, func(w http.ResponseWriter, r *http.Request) {
+		address := payments.route(t, vow.ServeOptions{}, func(w http.ResponseWriter, r *http.Request) {
 			name := r.URL.Path
 			vow.Must(payments.db.Exec(r.Context(), withdraw))
 			_ = vow.AfterCommit(r.Context(), func(ctx context.Context) error {
@@ -329,11 +310,11 @@ func TestAfterCommitInACalledService(t *testing.T) {
 			}
 		})
 
-		expectError(t, orders.Run(background, "fail", func(ctx context.Context) error {
+		expectError(t, orders.RunWith(background, "fail", options, func(ctx context.Context) error {
 			vow.Must(send(ctx, services, "POST", address+"/rolled-back", ""))
 			return errDeclined
 		}), errDeclined)
-		expectError(t, orders.Run(background, "commit", func(ctx context.Context) error {
+		expectError(t, orders.RunWith(background, "commit", options, func(ctx context.Context) error {
 			vow.Must(send(vow.Expect(ctx, 404), services, "POST", address+"/rejected", ""))
 			vow.Must(send(ctx, services, "POST", address+"/committed", ""))
 			time.Sleep(100 * time.Millisecond) // lets the service see that the transaction is still open

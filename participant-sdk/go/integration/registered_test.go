@@ -123,7 +123,7 @@ func TestNestedGinMiddlewareJoinsASeataCaller(t *testing.T) {
 		_ = vow.AfterCommit(c, func(context.Context) error { mails.Add(1); return nil })
 	}
 	router := routerForJava(s.Client, charge, "secret")
-	router.POST("/shared", vowgin.Middleware(s.Client, vow.ServeOptions{Share: true}), charge)
+	router.POST("/shared", vowgin.Middleware(s.Client, vow.ServeOptions{Share: vow.ShareAlways}), charge)
 	address := serve(t, router)
 
 	expect(t, "the status", vow.Must(s.callLikeSeata(address+"/charges")), http.StatusOK)

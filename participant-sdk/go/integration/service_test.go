@@ -15,9 +15,9 @@ import (
 )
 
 // callWith runs a transaction whose only work is a call without a protocol.
-func callWith(caller service, serve func(header func(string) string) (string, error)) error {
+func callWith(caller service, serve func(header func(string) string) (map[string]string, error)) error {
 	return caller.RunWith(background, "call", vow.RunOptions{MaxAttempts: 1}, func(ctx context.Context) error {
-		return vow.Call(ctx, "the service", func(_ context.Context, headers map[string]string) (string, error) {
+		return vow.Call(ctx, "the service", func(_ context.Context, headers map[string]string) (map[string]string, error) {
 			return serve(func(name string) string { return headers[name] })
 		})
 	})
@@ -27,12 +27,12 @@ func TestServiceCancelledBetweenPrepareAndVoteRollsBack(t *testing.T) {
 	ctx, cancel := context.WithCancel(background)
 	defer cancel()
 	s := startService(t, vow.Config{Tracer: on("end vow.prepare", cancel)})
-	expectError(t, callWith(startService(t, vow.Config{}), func(header func(string) string) (string, error) {
+	expectError(t, callWith(startService(t, vow.Config{}), func(header func(string) string) (map[string]string, error) {
 		in := vow.Incoming{Name: "withdraw", Header: header, Trusted: func() bool { return true }}
-		branches, err := s.Serve(ctx, in, s.withdraw)
+		headers, err := s.Serve(ctx, in, s.withdraw)
 		expectError(t, err, context.Canceled)
 		s.expectBalance(t, 100)
-		return branches, err
+		return headers, err
 	}), vow.ErrRolledBack)
 }
 

@@ -393,7 +393,7 @@ func TestSQLHiddenLockTimeoutIsRetried(t *testing.T) {
 	db := openSQL(t, client, "pgx", vow.DBOptions{LockTimeout: 50 * time.Millisecond})
 	blocker := db.begin(outside)
 
-	expectError(t, client.Run(background, "hide", func(ctx context.Context) error {
+	expectError(t, client.RunWith(background, "hide", twice, func(ctx context.Context) error {
 		if db.withdraw(ctx) != nil {
 			_ = blocker.Rollback()
 			return errors.New("internal error")

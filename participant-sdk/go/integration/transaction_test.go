@@ -87,7 +87,7 @@ func TestLabelsReachTheCoordinator(t *testing.T) {
 	s := startService(t, vow.Config{})
 	var xids []string
 	nap := map[string]any{"name": "nap", "steps": []any{map[string]any{"name": "nap", "sleep": "1h"}}}
-	options := vow.RunOptions{Labels: map[string]string{"order": s.name}}
+	options := vow.RunOptions{MaxAttempts: 2, Labels: map[string]string{"order": s.name}}
 	expectError(t, s.RunWith(background, "label", options, func(ctx context.Context) error {
 		if xids = append(xids, vow.XID(ctx)); len(xids) == 1 {
 			return &vow.Error{Retryable: true, Outcome: vow.RolledBack}
@@ -159,7 +159,7 @@ func TestDeadlockAcrossDatabasesIsRetried(t *testing.T) {
 			bothLocked.Wait()
 		})
 		go func() {
-			results <- s.Run(background, "deadlock", func(ctx context.Context) error {
+			results <- s.RunWith(background, "deadlock", vow.RunOptions{MaxAttempts: 12}, func(ctx context.Context) error {
 				attempts.Add(1)
 				if err := order[0].withdraw(ctx); err != nil {
 					return err

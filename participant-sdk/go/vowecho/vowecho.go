@@ -12,10 +12,12 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"vow.invalid/vow"
+	"vow.invalid/vow/adapter"
+	"vow.invalid/vow/internal/callstack"
 )
 
 // Middleware is [vow.Client.Middleware] for a router, a group or a route. An error that a handler returns also
-// rolls back its work.
+// rolls back its work, whatever the status of its response is.
 //
 // Add it before any middleware that writes to a database, or that turns errors into responses. In a transaction,
 // it calls the router's HTTPErrorHandler, and then returns the error to outer middleware, such as a logger. Like
@@ -49,13 +51,22 @@ func run(c echo.Context, w http.ResponseWriter, r *http.Request, handler echo.Ha
 		c.SetRequest(c.Request().WithContext(outerContext))
 	}()
 
-	c.SetResponse(echo.NewResponse(w, c.Echo()))
-	err := handler(c)
+	// Inner middleware can render an error and then drop it, so only the stack shows where a response comes from.
+	response := echo.NewResponse(w, c.Echo())
+	rendersError := false
+	response.Before(func() { rendersError = callstack.Has("labstack/echo/v4.(*context).Error") })
+	c.SetResponse(response)
 
-	// Render the error before the work can vote. The second status replaces none, but rolls back even if the
-	// handler has already reported a success.
+	// Render the error before the work can vote.
+	err := handler(c)
 	if err != nil {
 		c.Error(err)
+	}
+
+	// The second status replaces none, but rolls back even if the handler has already reported a success.
+	if rendersError && response.Status/100 == 2 {
+		w.(adapter.HeldResponse).MarkFailed()
+	} else if err != nil {
 		w.WriteHeader(http.StatusInternalServerError)
 	}
 	return err

@@ -15,10 +15,11 @@ import (
 
 	"vow.invalid/vow"
 	"vow.invalid/vow/adapter"
+	"vow.invalid/vow/internal/callstack"
 )
 
 // Middleware is [vow.Client.Middleware] for a router, a group or a route. An error that a handler attaches with
-// c.Error also rolls back its work.
+// c.Error also rolls back its work, whatever the status of its response is.
 //
 // Add it before any middleware that writes to a database, or that turns errors into responses. It panics if
 // options.MaxAttempts allows retries, because Gin cannot run a chain of handlers twice; use [Handler] for those.
@@ -72,14 +73,10 @@ func run(c *gin.Context, w http.ResponseWriter, r *http.Request, handler gin.Han
 
 	earlierErrors := len(c.Errors)
 	writer := &writer{ResponseWriter: outerWriter, held: w, status: outerWriter.Status(), size: unwritten}
+	writer.hasError = func() bool { return len(c.Errors) > earlierErrors }
 	c.Writer = writer
 	handler(c)
-
-	// A handler may leave the response for its error to other middleware.
-	if len(c.Errors) > earlierErrors && writer.status < http.StatusBadRequest {
-		writer.WriteHeader(http.StatusInternalServerError)
-	}
-	writer.WriteHeaderNow()
+	writer.finish()
 }
 
 // setRequest also copies the request's transaction to c. By default, a *gin.Context hides the values of its
@@ -98,6 +95,27 @@ type writer struct {
 
 	held         http.ResponseWriter
 	status, size int
+
+	hasError     func() bool // reports whether a handler has attached an error
+	rendersError bool        // it had when the response began
+}
+
+// finish fails the request if a handler has attached an error, and completes the response.
+func (w *writer) finish() {
+	response := w.held.(adapter.HeldResponse)
+
+	switch {
+	case !w.hasError():
+	case w.rendersError && w.status/100 == 2:
+		response.MarkFailed()
+	case !w.Written() && w.status/100 != 4:
+		// Outer middleware may still render the error, with any status.
+		response.MarkFailed()
+		w.status = max(w.status, http.StatusInternalServerError)
+	case w.status < http.StatusBadRequest:
+		w.WriteHeader(http.StatusInternalServerError) // the error has followed the report of a success
+	}
+	w.WriteHeaderNow()
 }
 
 func (w *writer) Header() http.Header { return w.held.Header() }
@@ -114,6 +132,9 @@ func (w *writer) WriteHeader(status int) {
 	case status <= 0: // Gin's way to keep the status
 	case w.Written():
 		w.held.WriteHeader(status) // a late failure still rolls back
+	case status/100 == 2 && callstack.IsHandlingPanic():
+		w.held.(adapter.HeldResponse).MarkFailed() // the write of the status may follow the recovery
+		w.status = status
 	default:
 		w.status = status
 	}
@@ -122,6 +143,7 @@ func (w *writer) WriteHeader(status int) {
 func (w *writer) WriteHeaderNow() {
 	if !w.Written() {
 		w.size = 0
+		w.rendersError = w.hasError()
 		w.held.WriteHeader(w.status)
 	}
 }

@@ -55,18 +55,25 @@ func UnaryClientInterceptor(o ClientOptions) grpc.UnaryClientInterceptor {
 		}
 
 		var expected error
-		err := vow.Call(ctx, method, func(ctx context.Context, headers map[string]string) (string, error) {
+		isSent := false
+		err := vow.Call(ctx, method, func(ctx context.Context, headers map[string]string) (map[string]string, error) {
+			isSent = true
 			var trailer metadata.MD
 			options := append([]grpc.CallOption{grpc.Trailer(&trailer)}, options...)
 			err := invoke(withHeaders(ctx, headers), method, request, reply, conn, options...)
 
 			branches := value(trailer, vow.BranchesHeader)
 			if err != nil && !(isExpected(err, options) && vow.IsRolledBack(ctx, branches)) {
-				return "", describe(err, trailer)
+				return nil, describe(err, trailer)
 			}
 			expected = err
-			return branches, nil
+			return headersOf(trailer), nil
 		})
+
+		// Late work leaves its transaction once that has committed; see vow.Config.DeferLateWork.
+		if !isSent && vow.XID(ctx) == "" && !o.Mandatory {
+			return invoke(ctx, method, request, reply, conn, options...)
+		}
 		return cmp.Or(err, expected)
 	}
 }
@@ -87,14 +94,14 @@ func isExpected(err error, options []grpc.CallOption) bool {
 	})
 }
 
-// withHeaders adds the SDK's headers to the outgoing metadata. The application's own take precedence, except
-// for those that name the transaction.
+// withHeaders adds the SDK's headers to the outgoing metadata. The application's own trace takes precedence.
 func withHeaders(ctx context.Context, headers map[string]string) context.Context {
 	outgoing, _ := metadata.FromOutgoingContext(ctx)
 	outgoing = outgoing.Copy()
+	outgoing.Delete(vow.XIDHeader)
 
 	for name, value := range headers {
-		if name == vow.ContextHeader || name == vow.XIDHeader || outgoing.Get(name) == nil {
+		if name != "traceparent" || outgoing.Get(name) == nil {
 			outgoing.Set(name, value)
 		}
 	}
@@ -102,6 +109,14 @@ func withHeaders(ctx context.Context, headers map[string]string) context.Context
 }
 
 func value(md metadata.MD, key string) string { return strings.Join(md.Get(key), ",") }
+
+func headersOf(md metadata.MD) map[string]string {
+	headers := map[string]string{}
+	for key := range md {
+		headers[key] = value(md, key)
+	}
+	return headers
+}
 
 // serviceError is an error response: a status, and the same failure as a problem.
 type serviceError struct {
@@ -134,7 +149,8 @@ func describe(err error, trailer metadata.MD) error {
 type ServerOptions struct {
 	Trusted    func(context.Context) bool // nil trusts no caller
 	Mode       vow.Mode
-	Share      bool
+	Share      vow.SharePolicy
+	Calls      vow.CallMode
 	Registered bool
 }
 
@@ -162,12 +178,12 @@ func UnaryServerInterceptor(client *vow.Client, o ServerOptions) grpc.UnaryServe
 			Trusted:    func() bool { return o.Trusted != nil && o.Trusted(ctx) },
 			Share:      o.Share,
 			Unused:     vow.WarnIfUnused,
-			RunOptions: vow.RunOptions{Mode: o.Mode, Registered: o.Registered},
+			RunOptions: vow.RunOptions{Mode: o.Mode, Calls: o.Calls, Registered: o.Registered},
 		}
 
 		var reply any
 		var own error
-		branches, err := client.Serve(ctx, in, func(ctx context.Context) error {
+		headers, err := client.Serve(ctx, in, func(ctx context.Context) error {
 			reply, own = handler(ctx, request)
 			if isRejection(own) {
 				return serviceError{own, &vow.Problem{Status: http.StatusBadRequest}}
@@ -175,8 +191,8 @@ func UnaryServerInterceptor(client *vow.Client, o ServerOptions) grpc.UnaryServe
 			return own
 		})
 
-		if branches != "" {
-			if err := grpc.SetTrailer(ctx, metadata.Pairs(vow.BranchesHeader, branches)); err != nil {
+		if headers != nil {
+			if err := grpc.SetTrailer(ctx, metadata.New(headers)); err != nil {
 				return nil, err
 			}
 		}

@@ -2,6 +2,7 @@ package vowpgx
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -59,6 +60,9 @@ func (r *router) Exec(ctx context.Context, sql string, args ...any) (tag pgconn.
 		tag, err = conn.Exec(ctx, sql, args...)
 		return err
 	}, args...)
+	if errors.Is(err, adapter.ErrRouteAgain) {
+		return r.Exec(ctx, sql, args...)
+	}
 	return tag, err
 }
 
@@ -74,6 +78,9 @@ func (r *router) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, 
 	}
 
 	result := r.query(ctx, access, sql, args)
+	if errors.Is(result.err, adapter.ErrRouteAgain) {
+		return r.Query(ctx, sql, args...)
+	}
 	return result, result.err
 }
 
@@ -86,7 +93,12 @@ func (r *router) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row 
 	if access == nil {
 		return r.plain.QueryRow(ctx, sql, args...)
 	}
-	return row{r.query(ctx, access, sql, args)}
+
+	result := r.query(ctx, access, sql, args)
+	if errors.Is(result.err, adapter.ErrRouteAgain) {
+		return r.QueryRow(ctx, sql, args...)
+	}
+	return row{result}
 }
 
 func (r *router) query(ctx context.Context, access adapter.Access, sql string, args []any) *rows {
@@ -128,6 +140,9 @@ func (r *router) SendBatch(ctx context.Context, batch *pgx.Batch) pgx.BatchResul
 		}
 		return native.Close()
 	})
+	if errors.Is(results.failure, adapter.ErrRouteAgain) {
+		return r.SendBatch(ctx, batch)
+	}
 	return results
 }
 
@@ -147,6 +162,9 @@ func (r *router) CopyFrom(ctx context.Context, table pgx.Identifier, columns []s
 		count, err = conn.CopyFrom(ctx, table, columns, source)
 		return err
 	})
+	if errors.Is(err, adapter.ErrRouteAgain) {
+		return r.CopyFrom(ctx, table, columns, source)
+	}
 	return count, err
 }
 

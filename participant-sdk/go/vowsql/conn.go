@@ -59,7 +59,12 @@ func (c *conn) ExecContext(ctx context.Context, query string, args []driver.Name
 	if access == nil {
 		return execDirectly(ctx, c.plain, query, args)
 	}
-	return c.execJoined(ctx, access, query, args)
+
+	result, err := c.execJoined(ctx, access, query, args)
+	if errors.Is(err, adapter.ErrRouteAgain) {
+		return c.ExecContext(ctx, query, args)
+	}
+	return result, err
 }
 
 func (c *conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
@@ -70,7 +75,12 @@ func (c *conn) QueryContext(ctx context.Context, query string, args []driver.Nam
 	if access == nil {
 		return queryDirectly(ctx, c.plain, query, args)
 	}
-	return c.queryJoined(ctx, access, query, args)
+
+	result, err := c.queryJoined(ctx, access, query, args)
+	if errors.Is(err, adapter.ErrRouteAgain) {
+		return c.QueryContext(ctx, query, args)
+	}
+	return result, err
 }
 
 func (c *conn) execJoined(ctx context.Context, access adapter.Access, query string, args []driver.NamedValue,
@@ -249,7 +259,12 @@ func (s *stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (drive
 	if access == nil {
 		return execPrepared(ctx, s.conn.plain, s.plain, args)
 	}
-	return s.conn.execJoined(ctx, access, s.query, args)
+
+	result, err := s.conn.execJoined(ctx, access, s.query, args)
+	if errors.Is(err, adapter.ErrRouteAgain) {
+		return s.ExecContext(ctx, args)
+	}
+	return result, err
 }
 
 func (s *stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
@@ -260,7 +275,12 @@ func (s *stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driv
 	if access == nil {
 		return queryPrepared(ctx, s.conn.plain, s.plain, args)
 	}
-	return s.conn.queryJoined(ctx, access, s.query, args)
+
+	result, err := s.conn.queryJoined(ctx, access, s.query, args)
+	if errors.Is(err, adapter.ErrRouteAgain) {
+		return s.QueryContext(ctx, args)
+	}
+	return result, err
 }
 
 func (s *stmt) NumInput() int {

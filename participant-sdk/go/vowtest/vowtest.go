@@ -118,8 +118,8 @@ func (c *Cluster) NewClient(config vow.Config) *vow.Client {
 // The test fails if that attempt changes any table of these databases, because such a write has escaped the
 // transaction. For a pgx pool, pass stdlib.OpenDBFromPool(pool).
 //
-// Nothing else may write to the databases while a transaction runs. A transaction with MaxAttempts 1, which is
-// the default of routes, runs only once; to check such a route, call it inside [vow.Client.Run].
+// Nothing else may write to the databases while a transaction runs. To exempt a transaction, set its
+// MaxAttempts to 1. A route is exempt unless it allows retries; to check it, call it inside [vow.Client.Run].
 func (c *Cluster) RollBackFirstAttempts(databases ...*sql.DB) { c.checked.Store(&databases) }
 
 func (c *Cluster) rehearse(name string, attempt func()) {

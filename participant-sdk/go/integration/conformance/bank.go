@@ -39,6 +39,7 @@ type work struct {
 	Joined, Then *work
 	Ignore, Fail bool
 	Status       int
+	Body         json.RawMessage
 	Catch        bool
 }
 
@@ -92,9 +93,10 @@ type bank struct {
 }
 
 var services = &http.Client{Transport: &vow.Transport{
-	Hosts:       []string{"127.0.0.1"},
-	StickyHosts: []string{"127.0.0.2"},
-	SeataHosts:  []string{"127.0.0.3"},
+	Hosts:         []string{"127.0.0.1"},
+	SharedHosts:   []string{"127.0.0.2"},
+	SeataHosts:    []string{"127.0.0.3"},
+	SeparateHosts: []string{"127.0.0.4"},
 }}
 
 func openBank(ctx context.Context, client *vow.Client, name, address string) (b *bank, err error) {
@@ -359,17 +361,28 @@ func (b *bank) serve(w http.ResponseWriter, r *http.Request) {
 
 	if err != nil && !in.Catch {
 		vow.WriteError(w, r, err)
-	} else if in.Status != 0 {
-		if in.Status/100 == 3 {
-			w.Header().Set("Location", "/serve")
-		}
-		w.WriteHeader(in.Status)
+		return
 	}
+
+	if in.Status/100 == 3 {
+		w.Header().Set("Location", "/serve")
+	}
+	w.WriteHeader(cmp.Or(in.Status, http.StatusOK))
+	w.Write(in.Body)
 }
+
+func isErrorEnvelope(_ int, _ http.Header, body []byte) bool {
+	var envelope struct{ Code int }
+	return json.Unmarshal(body, &envelope) == nil && envelope.Code == http.StatusInternalServerError
+}
+
+var callModes = map[string]vow.CallMode{"shared": vow.SharedCalls, "separate": vow.SeparateCalls}
 
 func (b *bank) run(ctx context.Context, r request) (object, error) {
 	timeout := r.TimeoutMs * time.Millisecond
 	options := vow.RunOptions{Timeout: timeout, OutcomeTimeout: timeout, MaxAttempts: r.Attempts, Registered: r.Registered}
+	options.Calls = callModes[r.Calls]
+
 	var xid string
 	err := b.client.RunWith(ctx, "transfer", options, func(ctx context.Context) error {
 		xid = vow.XID(ctx)

@@ -20,7 +20,8 @@ import (
 
 var routes = map[string]vow.ServeOptions{
 	"/serve":            {},
-	"/serve/shared":     {Share: true},
+	"/serve/shared":     {Share: vow.ShareAlways},
+	"/serve/unshared":   {Share: vow.ShareNever},
 	"/serve/unused":     {AllowUnused: true},
 	"/serve/required":   {Mode: vow.Required},
 	"/serve/registered": {Mode: vow.Required, Registered: true},
@@ -43,6 +44,7 @@ func main() {
 	} else {
 		for path, options := range routes {
 			options.Trusted = func(r *http.Request) bool { return r.Header.Get("bank-untrusted") == "" }
+			options.IsFailure = isErrorEnvelope
 			http.Handle(path, client.Middleware(options)(http.HandlerFunc(b.serve)))
 		}
 		handle("/run", b.run)
@@ -82,6 +84,7 @@ type object = map[string]any
 type request struct {
 	Work                  work
 	Attempts              int
+	Calls                 string
 	Registered            bool
 	TimeoutMs             time.Duration `json:"timeout_ms"`
 	WaitMs                time.Duration `json:"wait_ms"`
@@ -107,10 +110,11 @@ func handle(path string, fn func(context.Context, request) (object, error)) {
 			known := &vow.Error{Outcome: vow.RolledBack}
 			errors.As(err, &known)
 			out = object{
-				"outcome": known.Outcome,
-				"code":    known.Code,
-				"remedy":  known.Remedy,
-				"message": err.Error(),
+				"outcome":   known.Outcome,
+				"code":      known.Code,
+				"remedy":    known.Remedy,
+				"message":   err.Error(),
+				"retryable": known.Retryable,
 			}
 		}
 		json.NewEncoder(w).Encode(out)

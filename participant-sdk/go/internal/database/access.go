@@ -30,6 +30,10 @@ type Access struct {
 
 	snapshot Scope // nil unless the function is that of a snapshot
 
+	// These are set only for an xa branch, before the first statement.
+	Transaction Transaction
+	branch      dialect.Branch
+
 	ended    atomic.Bool
 	lost     atomic.Bool // a statement has lost the connection
 	TimedOut atomic.Bool // the context of a statement has expired
@@ -40,6 +44,12 @@ type Access struct {
 
 	savepoint savepoint // guarded by turn
 	openTxs   sync.Map  // for each *Tx that has not ended, a channel that its end closes
+
+	// See calls.go. All but the first are guarded by turn.
+	isWritten       atomic.Bool
+	reads           map[string]struct{} // the text of each statement before the first write
+	named           []namedSavepoint
+	hasRevertedCall bool
 }
 
 func newAccess(db *DB, conn *sqlconn.Conn) *Access {
@@ -97,9 +107,14 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 	// Tx as a write does. It makes no Tx the owner, because the next Tx can move the savepoint behind it.
 	waitsForOwner := isWrite || syntax == sqltext.Postgres && sqltext.TakesAdvisoryLock(statements)
 
+	hasStarted := false
 	run := func() error {
+		hasStarted = true
 		if waitsForOwner && a.savepoint.blocks(tx) {
 			return a.Fail(errs.SecondSession.With(a.DB.Name))
+		}
+		if err := a.admitStatement(tx, statement, statements, isWrite); err != nil {
+			return PreventCommit(ctx, err)
 		}
 		if err := a.beforeStatement(tx, isWrite); err != nil {
 			return err
@@ -113,6 +128,7 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 		err := a.keepSettings(ctx, tx, settings, func() error { return send(ctx, a.Conn.Native) })
 		a.observe(err)
 		a.afterStatement(tx, err)
+		a.noteResult(tx, statements, err)
 		if err != nil && a.snapshot == nil && a.DB.Dialect == dialect.MySQL && dialect.MustRetryOnMySQL(err, statements) {
 			a.retryCause.CompareAndSwap(nil, &err)
 		}
@@ -122,10 +138,17 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 		return dialect.ExplainImplicitCommit(err)
 	}
 
+	var err error
 	if waitsForOwner {
-		return a.doUnblocked(ctx, tx, run)
+		err = a.doUnblocked(ctx, tx, run)
+	} else {
+		err = a.Do(ctx, run)
 	}
-	return a.Do(ctx, run)
+
+	if !hasStarted && a.ended.Load() && a.Transaction != nil {
+		return a.rejectLateStatement(tx)
+	}
+	return err
 }
 
 // checkStatements rejects SQL that would misbehave on the connection of a transaction. tx is nil in autocommit mode.
@@ -199,7 +222,7 @@ func (a *Access) Do(ctx context.Context, fn func() error) error {
 	return fn()
 }
 
-func (a *Access) endedError() error {
+func (a *Access) endedError() *errs.Error {
 	name := a.DB.Name
 	err := errs.TransactionFinished.With(name)
 	if a.snapshot != nil {

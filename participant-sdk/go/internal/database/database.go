@@ -46,7 +46,9 @@ type DB struct {
 	XAError *errs.Error // the reason why xa is unsupported; valid once the database is ready
 	tables  sync.Map    // qualified names by plain name
 
-	// xaDisabled is the setting or the missing privilege that keeps PostgreSQL from beginning xa branches. Unlike
+	holderKey atomic.Pointer[holderKey]
+
+	// xaDisabled is the setting or the missing privilege that keeps PostgreSQL from preparing xa branches. Unlike
 	// XAError, it can change at any time, so the process still finishes the branches of others.
 	xaDisabled atomic.Pointer[errs.Error]
 
@@ -123,7 +125,7 @@ func (db *DB) Ready(ctx context.Context) error {
 
 // Ping fails unless a snapshot could connect.
 func (db *DB) Ping(ctx context.Context) error {
-	conn, err := db.take(ctx, db.Pools.snapshots)
+	conn, err := db.take(ctx, db.Pools.snapshots, poolTimeout)
 	if err == nil {
 		conn.Release(sqlconn.Reuse)
 	}
@@ -163,7 +165,7 @@ func (db *DB) attemptOpen() error {
 // open checks the database, and creates the tables that must exist from the start. Phase two waits for it, so it
 // looks up tables only in the catalog: a statement on one could wait behind a VACUUM FULL that waits for a branch.
 func (db *DB) open(ctx context.Context) (err error) {
-	conn, err := db.take(ctx, db.Pools.monitor)
+	conn, err := db.take(ctx, db.Pools.monitor, poolTimeout)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (db *DB) localTimeout() time.Duration { return sqlconn.RequestTimeout + db.
 func (db *DB) Transact(ctx context.Context, pool adapter.Pool, id wire.BranchID, body func(*Local) error) (err error) {
 	l := &Local{db: db, ID: id}
 	db.throttle.recordRequest()
-	l.conn, err = db.acquire(ctx, pool, func(conn *sqlconn.Conn) (err error) {
+	l.conn, err = db.acquire(ctx, pool, poolTimeout, func(conn *sqlconn.Conn) (err error) {
 		conn.Timeout = db.localTimeout()
 		l.check, err = db.Dialect.BeginLocal(ctx, conn)
 		return l.wrap(dialect.OpLocal, err)

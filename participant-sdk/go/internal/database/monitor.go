@@ -89,5 +89,5 @@ func (db *DB) awaitPrimary(ctx context.Context) {
 }
 
 func (db *DB) connectMonitor(ctx context.Context) (*sqlconn.Conn, error) {
-	return db.acquire(ctx, db.Pools.monitor, func(*sqlconn.Conn) error { return nil })
+	return db.acquire(ctx, db.Pools.monitor, poolTimeout, func(*sqlconn.Conn) error { return nil })
 }

@@ -12,7 +12,13 @@ import (
 	"vow.invalid/vow/internal/sqlconn"
 )
 
-const poolTimeout = 5 * time.Second // includes connecting
+// The limits of the wait for a connection, which includes connecting.
+const (
+	poolTimeout = 5 * time.Second
+
+	// A shared branch keeps its connection until the commit, so two transactions can wait for each other's pools.
+	sharedPoolTimeout = 2 * time.Second
+)
 
 // Pools are the pools of a database. They are separate because a user of one may wait for a lock that only a
 // user of the next can release.
@@ -48,15 +54,15 @@ func (p Pools) each(fn func(adapter.Pool)) {
 func (p Pools) isControl(pool adapter.Pool) bool { return pool == p.control || pool == p.monitor }
 
 // take returns a connection, which may be new and not yet configured.
-func (db *DB) take(ctx context.Context, pool adapter.Pool) (*sqlconn.Conn, error) {
+func (db *DB) take(ctx context.Context, pool adapter.Pool, timeout time.Duration) (*sqlconn.Conn, error) {
 	began := time.Now()
-	waiting, cancel := context.WithTimeout(ctx, poolTimeout)
+	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	hooks := &hookContext{Context: waiting}
 	native, err := pool.Acquire(hooks)
 	if err == context.DeadlineExceeded && ctx.Err() == nil {
-		return nil, db.Dialect.PoolExhausted(db.MaxConns, poolTimeout)
+		return nil, db.Dialect.PoolExhausted(db.MaxConns, timeout)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("%w (%v)", sqlconn.ErrTimedOut, err)
@@ -121,14 +127,15 @@ func (db *DB) checkUsable(ctx context.Context) error {
 
 // acquire returns a connection on which first has succeeded. It skips idle connections that turn out to be
 // dead, so first must be safe to repeat.
-func (db *DB) acquire(ctx context.Context, pool adapter.Pool, first func(*sqlconn.Conn) error) (*sqlconn.Conn, error) {
+func (db *DB) acquire(ctx context.Context, pool adapter.Pool, timeout time.Duration, first func(*sqlconn.Conn) error,
+) (*sqlconn.Conn, error) {
 	if err := db.checkUsable(ctx); err != nil {
 		return nil, err
 	}
 
 	for {
 		began := time.Now()
-		conn, err := db.take(ctx, pool)
+		conn, err := db.take(ctx, pool, timeout)
 		if err != nil {
 			return nil, err
 		}
@@ -155,7 +162,7 @@ func (db *DB) acquire(ctx context.Context, pool adapter.Pool, first func(*sqlcon
 
 // WithControl runs an idempotent function on a control connection.
 func (db *DB) WithControl(ctx context.Context, fn func(*sqlconn.Conn) error) error {
-	conn, err := db.acquire(ctx, db.Pools.control, fn)
+	conn, err := db.acquire(ctx, db.Pools.control, poolTimeout, fn)
 	if err == nil {
 		conn.Release(sqlconn.Reuse)
 	}

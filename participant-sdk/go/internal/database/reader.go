@@ -41,7 +41,7 @@ func (r *Reader) Explain(err error) error {
 // out to be dead.
 func (r *Reader) Begin(ctx context.Context) error {
 	for skipped := 0; ; skipped++ {
-		conn, err := r.take(ctx, r.Pools.snapshots)
+		conn, err := r.take(ctx, r.Pools.snapshots, poolTimeout)
 		if err != nil {
 			return err
 		}

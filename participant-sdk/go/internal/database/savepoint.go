@@ -33,6 +33,10 @@ type Tx struct {
 	hasFailed  bool            // PostgreSQL has rejected its last statement; guarded by the access's turn
 	IsUndone   bool            // it has rolled back; guarded by the access's turn
 	settings   []setting       // those that it has changed; guarded by the access's turn
+
+	// These are set only in an xa branch, and are guarded by the access's turn.
+	hasWritten       bool
+	callsBeforeWrite uint32 // the calls that had begun before its first write
 }
 
 // savepoint is the state of the savepoint vow_app. While a Tx is its holder, all work that the application
@@ -70,6 +74,7 @@ func (tx *Tx) Commit() (rolledBack bool, err error) {
 		}
 
 		defer a.letGo(tx)
+		a.forgetSavepoints(tx)
 		return tx.restoreSettings()
 	})
 	return rolledBack, err
@@ -161,6 +166,11 @@ func (a *Access) afterStatement(tx *Tx, err error) {
 // undo returns to the savepoint if tx holds it.
 func (a *Access) undo(tx *Tx) error {
 	tx.IsUndone = true
+	a.forgetSavepoints(tx)
+	if tx.hasWritten {
+		a.noteRollback(tx.callsBeforeWrite)
+	}
+
 	if a.savepoint.holder != tx {
 		return nil
 	}

@@ -32,23 +32,43 @@ func (db *DB) describeBranch(id wire.BranchID) dialect.Branch {
 	}
 }
 
+// Role is the part that an xa branch has in its transaction.
+type Role int
+
+// The roles.
+const (
+	InInitiator Role = iota // the branch is certain to need a prepare
+	InService               // it needs none if it only reads
+	Shared                  // like InService, and later calls continue it
+)
+
 // BeginBranch starts an xa branch on a connection, which it keeps until the prepare or the deadline.
-func (db *DB) BeginBranch(ctx context.Context, id wire.BranchID, deadline time.Time) (*Branch, error) {
+func (db *DB) BeginBranch(ctx context.Context, id wire.BranchID, deadline time.Time, role Role) (*Branch, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 
 	if err := db.checkUsable(ctx); err != nil {
 		return nil, err
 	}
-	if err := db.checkXA(ctx); err != nil {
-		return nil, err
+	if db.XAError != nil {
+		return nil, db.XAError
+	}
+	if role == InInitiator {
+		if err := db.CheckCanPrepare(ctx); err != nil {
+			return nil, err
+		}
+	}
+
+	timeout := poolTimeout
+	if role == Shared {
+		timeout = sharedPoolTimeout
 	}
 
 	// Take a connection, and begin. If the deadline has passed meanwhile, report that instead of the error
 	// that it caused, and close the connection to roll back a branch that has begun.
 	branch := db.describeBranch(id)
 	db.throttle.recordRequest()
-	conn, err := db.acquire(ctx, db.Pools.Work, func(conn *sqlconn.Conn) error {
+	conn, err := db.acquire(ctx, db.Pools.Work, timeout, func(conn *sqlconn.Conn) error {
 		conn.Timeout = 0 // the transaction's deadline applies instead
 		return db.Server.Begin(ctx, conn, branch, deadline)
 	})
@@ -67,12 +87,9 @@ func (db *DB) BeginBranch(ctx context.Context, id wire.BranchID, deadline time.T
 	return &Branch{db: db, branch: branch, conn: conn, deadline: timer}, nil
 }
 
-// checkXA fails unless an open database can begin xa branches. While they are disabled, each call reads the
+// CheckCanPrepare fails while prepared transactions are disabled in an open database. Each call then reads the
 // settings again, so that a change needs no restart of the application.
-func (db *DB) checkXA(ctx context.Context) error {
-	if db.XAError != nil {
-		return db.XAError
-	}
+func (db *DB) CheckCanPrepare(ctx context.Context) error {
 	if db.xaDisabled.Load() == nil {
 		return nil
 	}
@@ -108,7 +125,17 @@ func (db *DB) ListPrepared(ctx context.Context, conn *sqlconn.Conn) ([]dialect.P
 }
 
 // OpenAccess gives the application a new access to the branch's connection.
-func (b *Branch) OpenAccess() *Access { return newAccess(b.db, b.conn) }
+func (b *Branch) OpenAccess() *Access {
+	access := newAccess(b.db, b.conn)
+	access.branch = b.branch
+	access.reads = map[string]struct{}{}
+	return access
+}
+
+// CheckConstraints fails if a deferred constraint would reject the prepare. The constraints stay deferred.
+func (b *Branch) CheckConstraints(ctx context.Context) error {
+	return b.db.Server.CheckConstraints(ctx, b.conn, b.branch)
+}
 
 // Exec runs statements of the SDK in the branch.
 func (b *Branch) Exec(ctx context.Context, statements ...string) error {

@@ -47,6 +47,11 @@ type Server interface {
 	CheckPrimary(ctx context.Context, conn *sqlconn.Conn) error
 	// Begin starts the branch on the connection.
 	Begin(ctx context.Context, conn *sqlconn.Conn, b Branch, deadline time.Time) error
+	// ListHiddenEffects returns the names through which a read in the branch could have had an effect. The list has ""
+	// if the branch has written, holds a lock, or is not at the level READ COMMITTED.
+	ListHiddenEffects(ctx context.Context, conn *sqlconn.Conn, b Branch) ([]string, error)
+	// CheckConstraints fails as Prepare would if a deferred constraint is violated, and otherwise has no effect.
+	CheckConstraints(ctx context.Context, conn *sqlconn.Conn, b Branch) error
 	// Prepare also inserts the marker.
 	Prepare(ctx context.Context, conn *sqlconn.Conn, b Branch) error
 	// Abort rolls back a branch that is not prepared.
@@ -129,6 +134,15 @@ type PreparedBranch struct {
 	Name   string
 	AgeMs  int64
 	HasAge bool // MySQL reports no age
+}
+
+// queryColumn returns the first column of each row.
+func queryColumn(ctx context.Context, conn *sqlconn.Conn, query string) (values []string, err error) {
+	rows, err := conn.Query(ctx, query)
+	for _, row := range rows {
+		values = append(values, row[0])
+	}
+	return values, err
 }
 
 // seataFormatID is the format of the XA IDs of Seata's clients.

@@ -327,6 +327,21 @@ func (m mysql) Begin(ctx context.Context, conn *sqlconn.Conn, b Branch, _ time.T
 	return nil
 }
 
+// ListHiddenEffects returns all stored functions and views, because only they can write or lock during a read, and the
+// server does not tell an unprivileged user whether one has.
+func (mysql) ListHiddenEffects(ctx context.Context, conn *sqlconn.Conn, b Branch) ([]string, error) {
+	if b.Isolation != sql.LevelDefault && b.Isolation != sql.LevelReadCommitted {
+		return []string{""}, nil
+	}
+
+	return queryColumn(ctx, conn, `SELECT routine_name FROM information_schema.routines
+		WHERE routine_type = 'FUNCTION' AND routine_schema <> 'sys'
+		UNION ALL SELECT table_name FROM information_schema.views WHERE table_schema <> 'sys' LIMIT 1000000`)
+}
+
+// CheckConstraints does nothing, because MySQL defers no constraints.
+func (mysql) CheckConstraints(context.Context, *sqlconn.Conn, Branch) error { return nil }
+
 func (m mysql) Prepare(ctx context.Context, conn *sqlconn.Conn, b Branch) error {
 	// If the session was reset, @vow_session is NULL, and the insert fails.
 	marker := fmt.Sprintf("INSERT INTO %s VALUES (%s, %d * @vow_session, 0)",

@@ -322,6 +322,27 @@ func (p postgres) Begin(ctx context.Context, conn *sqlconn.Conn, b Branch, deadl
 	return nil
 }
 
+// hiddenEffectsQuery also lists the ways to send a notification, which leaves no trace before the commit.
+const hiddenEffectsQuery = `select '' where pg_catalog.txid_current_if_assigned() is not null
+	or pg_catalog.current_setting('transaction_isolation') <> 'read committed'
+	or pg_catalog.current_setting('vow.nonce', true) is distinct from '%d'
+	or exists (select from pg_catalog.pg_locks where pid = pg_catalog.pg_backend_pid()
+		and (locktype = 'advisory' or locktype <> 'virtualxid' and mode <> 'AccessShareLock'))
+	union all select 'pg_notify'
+	union all select proname::text from pg_catalog.pg_proc where oid >= 16384 and prosrc ilike '%%notify%%'`
+
+func (postgres) ListHiddenEffects(ctx context.Context, conn *sqlconn.Conn, b Branch) ([]string, error) {
+	return queryColumn(ctx, conn, fmt.Sprintf(hiddenEffectsQuery, b.Nonce))
+}
+
+func (p postgres) CheckConstraints(ctx context.Context, conn *sqlconn.Conn, b Branch) error {
+	err := conn.ExecAll(ctx, "savepoint vow_check; set constraints all immediate; rollback to savepoint vow_check")
+	if err != nil {
+		return errs.PgPrepareFailed.RetryableIf(p.isRetryable(err)).With(b.BranchID, err)
+	}
+	return nil
+}
+
 func (p postgres) Prepare(ctx context.Context, conn *sqlconn.Conn, b Branch) error {
 	name := b.BranchID.String()
 	marker := fmt.Sprintf("insert into %s values (%s, %s, 0)",

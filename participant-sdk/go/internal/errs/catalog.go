@@ -36,7 +36,7 @@ const (
 	CodeLockLost                              = "VOW-5043"
 	CodeLockOfATransactionEnded               = "VOW-5044"
 	CodeAccessDenied                          = "VOW-5046"
-	CodeTransactionDeadlocksWithItself        = "VOW-5060"
+	CodeResourceUsedTwice                     = "VOW-5060"
 	CodeModeNotSupportedByThisSdk             = "VOW-5061"
 	CodeUntrustedCaller                       = "VOW-5063"
 	CodeHostDoesNotTakePart                   = "VOW-5064"
@@ -117,6 +117,9 @@ var (
 	InDoubt = define("VOW-2008", ErrOutcomeUnknown, permanent, Unknown,
 		"the outcome of '%v' is unknown: timed out waiting for the coordinator (%v)",
 		"do not retry; call Client.WaitForOutcome to get the outcome once a coordinator is reachable")
+	SharedBranchUnreachable = define("VOW-2109", ErrRolledBack, retryable, RolledBack,
+		"cannot reach the shared branch on %v: %v",
+		"the transaction can be retried; if this is frequent, let the service's instances reach each other, or see `vow explain VOW-2109`")
 	NoCoordinator = define("VOW-5001", ErrUnavailable, retryable, RolledBack,
 		"cannot run '%v': timed out waiting for the cluster's leader (%v)",
 		"check that the cluster is running (`vow cluster status`) and that Config.Endpoints or VOW_ENDPOINTS lists its members")
@@ -145,8 +148,11 @@ var (
 		"a registered transaction cannot start a saga or perform a saga step",
 		"start the saga after the commit, or use a transaction without the option `registered`")
 	RegisteredShare = define("VOW-5004", ErrMisuse, permanent, RolledBack,
-		"cannot serve '%v' with shared branches: a registered transaction has no prepare phase",
-		"serve the requests of registered transactions on a route without ServeOptions.Share")
+		"cannot use the call mode `shared` for %v: a registered transaction has no prepare phase",
+		"do the work in one call, or use the call mode `separate` if the calls use different rows")
+	SharingUnsupported = define("VOW-5004", ErrMisuse, permanent, RolledBack,
+		"cannot use the call mode `shared`: %v is of a release before 0.3.0",
+		"upgrade it; until then, do the work in one call, or use the call mode `separate` if the calls use different rows")
 	SeataNeedsRegistered = define("VOW-5004", ErrMisuse, permanent, RolledBack,
 		"cannot call %v: a Seata service can join only a registered transaction",
 		"begin the transaction with the option `registered`, which is RunOptions.Registered in this SDK")
@@ -156,6 +162,12 @@ var (
 	TransactionFinished = define("VOW-5005", ErrMisuse, permanent, RolledBack,
 		"cannot use %v: the transaction is already committing or finished",
 		"do all work inside the function passed to Client.Run, and do not keep its context after it returns")
+	LateWork = define("VOW-5005", ErrMisuse, permanent, RolledBack,
+		"cannot use %v: the work has outlived its transaction",
+		"finish the work before the function or handler returns, move it to vow.AfterCommit, or set Config.DeferLateWork, so that it waits for the commit")
+	LateWorkNotCommitted = define("VOW-5005", ErrRolledBack, permanent, RolledBack,
+		"cannot use %v: the work has waited for '%v', which is not known to have committed",
+		"to run the work whatever the outcome, start it with vow.WithoutTransaction")
 	DeadlinePassed = define("VOW-5006", ErrRolledBack, retryable, RolledBack,
 		"the branch on %v cannot %v: the transaction's deadline has passed",
 		"raise RunOptions.Timeout, or shorten the transaction")
@@ -224,7 +236,7 @@ var (
 		"any work that it did is rolled back; check that the service is running and reachable")
 	Transient = define("VOW-5023", ErrRolledBack, retryable, RolledBack,
 		"'%v' failed with a transient error: %v",
-		"")
+		"a transaction that ends with this error can be retried; RunOptions.MaxAttempts does that automatically")
 	RowHeld = define("VOW-5023", ErrRolledBack, retryable, RolledBack,
 		"cannot lock %v in %v: %v",
 		"if this is frequent, find the transaction that holds the row")
@@ -267,9 +279,15 @@ var (
 	AccessDenied = define("VOW-5046", ErrMisuse, permanent, RolledBack,
 		"the coordinator denied access for '%v': %v",
 		"fix the client's credentials or its grant")
+	RepeatedUse = define("VOW-5060", ErrMisuse, permanent, RolledBack,
+		"cannot use %v again: the transaction has written or locked it in a branch that other calls cannot see",
+		"give the caller's transaction the call mode `shared` (RunOptions.Calls in this SDK), so that its calls continue one branch, or `separate` if they use different rows")
+	UnsharedUse = define("VOW-5060", ErrMisuse, permanent, RolledBack,
+		"cannot use %v in two branches of one transaction: one has written or locked it, and they cannot be shared",
+		"a callback cannot share its caller's branch, and a service can decline to share; do the work in one place, or use the call mode `separate` if the branches use different rows")
 	SelfDeadlock = define("VOW-5060", ErrMisuse, permanent, RolledBack,
 		"the transaction deadlocks with itself in %v: it waits for a lock that one of its earlier calls holds",
-		"serve both calls in one process with ServeOptions.Share, or do the work in one call")
+		"use the call mode `shared` instead of `separate`, or do the work in one call")
 	XAUnsupported = define("VOW-5061", ErrMisuse, permanent, RolledBack,
 		"cannot enlist %v: this SDK does not support xa on %v",
 		"use tcc or saga steps on this database, or the C++ SDK")
@@ -316,7 +334,7 @@ var (
 		"cannot serve '%v': an earlier request of this registered transaction had the same vow-context",
 		"make a Seata service forward only TX_XID, and not vow-context; disable retries in proxies and service meshes")
 	RollbackUnfinished = define("VOW-5074", ErrRolledBack, permanent, RolledBack,
-		"'%v' was not retried, because its rollback has not finished; the attempt failed with: %v",
+		"'%v' cannot be retried yet, because its rollback has not finished; the attempt failed with: %v",
 		"find the unfinished branch with `vow tx show`; its writes may stay visible until Vow has rolled it back")
 	CommittedByOther = define("VOW-5075", ErrOutcomeUnknown, permanent, Unknown,
 		"'%v' failed, but another client has committed a part of its work; the failure was: %v",

@@ -79,6 +79,9 @@ type Preparation struct {
 	Nonce  uint64 `json:"nonce"`
 }
 
+// IsBarrier reports whether the branch is a try.
+func (p Preparation) IsBarrier() bool { return strings.HasPrefix(p.Branch, "-") }
+
 func NewNonce() uint64 { return 1 + rand.Uint64N(maxNonce) }
 
 // BranchID identifies a preparation globally.
@@ -94,9 +97,6 @@ func NewBranchID(xid, branch string) BranchID { return BranchID{xid, Preparation
 func (id BranchID) IsValid() bool {
 	return preparedPattern.MatchString(id.String()) && id.Nonce <= maxNonce
 }
-
-// IsBarrier reports whether the branch is a try.
-func (id BranchID) IsBarrier() bool { return strings.HasPrefix(id.Branch, "-") }
 
 // Key is the same for all preparations of the branch.
 func (id BranchID) Key() string { return id.XID + "." + id.Branch }
