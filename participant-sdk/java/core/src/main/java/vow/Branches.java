@@ -4,12 +4,14 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLTransientException;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import vow.database.Branch;
 import vow.database.Database;
+import vow.database.SqlText;
 import vow.database.XaBranch;
 import vow.internal.Deadline;
 import vow.internal.Errors;
@@ -17,6 +19,7 @@ import vow.internal.Names;
 import vow.internal.Request;
 import vow.internal.Response;
 import vow.internal.Response.Verdict;
+import vow.internal.Use;
 
 /** The branches of a transaction in this process: one for each database that it has used. */
 final class Branches {
@@ -30,6 +33,8 @@ final class Branches {
   /** Transient errors on PostgreSQL, which the application can still revert by returning to a savepoint. */
   private final Map<Branch, VowException> unresolvedErrors = new ConcurrentHashMap<>();
   private VowException latestError;
+
+  private final Map<Branch, ApplicationSavepoints> applicationSavepoints = new HashMap<>();
 
   Branches(Transaction transaction) {
     this.transaction = transaction;
@@ -59,6 +64,30 @@ final class Branches {
     }
   }
 
+  /** Admits a statement of the application, and notes it. {@code text} is null for a write of the SDK's own. */
+  void beforeStatement(Branch branch, SqlText.Findings text) {
+    boolean isRead = text != null && text.isRead();
+    transaction.check(() -> transaction.uses.beforeStatement(branch, isRead));
+
+    if (isRead) {
+      branch.onRead(text.sql().toString());
+    } else {
+      branch.onWrite();
+    }
+  }
+
+  ApplicationSavepoints savepointsOf(Branch branch) {
+    return applicationSavepoints.computeIfAbsent(branch, unused -> new ApplicationSavepoints(transaction));
+  }
+
+  /** Prevents the commit after a return to a savepoint. If a transient error has caused it, a retry may not need it. */
+  void failToRevert(String work) {
+    VowException transientError = unresolvedError();
+    transaction.fail(transientError != null
+        ? transientError
+        : Errors.ROLLBACK_ONLY.with(transaction.name(), "a savepoint cannot revert " + work));
+  }
+
   /** Records the failure of a statement. Returns the error if it is transient, and otherwise null. */
   VowException onError(Branch branch, SQLException cause) {
     branch.onError(cause);
@@ -66,7 +95,8 @@ final class Branches {
       return null;
     }
 
-    boolean mayWaitForEarlierCall = branch.isLockTimeout(cause) && transaction instanceof JoinedTransaction;
+    boolean mayWaitForEarlierCall = branch.isLockTimeout(cause) && transaction.sharedCall == null
+        && !transaction.uses.of(branch.database().name()).isRead();
     VowException error =
         (mayWaitForEarlierCall ? Errors.CALL_WAITED_FOR_LOCK : Errors.TRANSIENT).with(transaction.name(), cause);
     if (!branch.failsAfterError()) {
@@ -94,16 +124,12 @@ final class Branches {
   }
 
   void requireIsolation(int level) {
-    // Without a requested level, READ COMMITTED is the lowest that a branch can have.
+    list.forEach(branch -> requireIsolation(branch, level));
+
     int current = isolation == Connection.TRANSACTION_NONE ? Connection.TRANSACTION_READ_COMMITTED : isolation;
-    if (level <= current) {
-      return;
+    if (level > current) {
+      isolation = level;
     }
-    if (!list.isEmpty()) {
-      throw Errors.ISOLATION_TOO_LATE.with(
-          XaBranch.isolationLevel(level), list.get(0).database().name(), XaBranch.isolationLevel(current));
-    }
-    isolation = level;
   }
 
   Savepoint setSavepoint() {
@@ -120,6 +146,16 @@ final class Branches {
 
   List<Names.Preparation> preparations() {
     return voters().stream().map(XaBranch::preparation).toList();
+  }
+
+  /** Ends the branches that have only read, which need neither a prepare nor an agent. */
+  void endReaders() {
+    for (XaBranch branch : voters()) {
+      if (branch.hasOnlyRead()) {
+        branch.rollBack();
+        list.remove(branch);
+      }
+    }
   }
 
   /** Prepares all branches that can write, and ends the others. */
@@ -169,6 +205,30 @@ final class Branches {
       throw Errors.OTHER_DATABASE.with(database.name(), list.get(0).database().name());
     }
 
+    boolean isShared = transaction.sharedCall != null;
+    transaction.uses.beforeBranch(database.name(), isShared);
+    Branch branch = isShared ? enterShared(database) : beginNew(database);
+
+    transaction.uses.report(database.name(), Use.READ);
+    savepoints.forEach(savepoint -> savepoint.include(branch));
+    return branch;
+  }
+
+  private Branch enterShared(Database database) throws SQLException {
+    XaBranch branch = transaction.sharedCall.resume(database);
+    if (branch == null) {
+      branch = (XaBranch) beginNew(database); // Any other kind cannot have a second party.
+    } else {
+      list.add(branch);
+      transaction.startTimer();
+      requireIsolation(branch, isolation);
+    }
+
+    branch.beginCall();
+    return branch;
+  }
+
+  private Branch beginNew(Database database) throws SQLException {
     boolean isReadOnly = transaction.options.isReadOnly();
     boolean hasOtherParties = transaction.xid != null || !list.isEmpty() && !isReadOnly;
     if (hasOtherParties) {
@@ -176,8 +236,13 @@ final class Branches {
     }
 
     String xid = transaction.xidForBranch(database);
-    Branch branch =
-        database.newBranch(new Database.Settings(transaction.path, xid, isolation, isReadOnly, transaction.isLocal()));
+    SharedCall sharedCall = transaction.sharedCall;
+    String path = sharedCall == null ? transaction.path : Names.SHARED_PATH;
+    var settings = new Database.Settings(path, xid, isolation, isReadOnly, transaction.isLocal());
+
+    Branch branch = sharedCall == null
+        ? database.newBranch(settings, database.pool()::getConnection)
+        : sharedCall.newBranch(database, settings);
     list.add(branch);
     transaction.startTimer();
 
@@ -199,8 +264,14 @@ final class Branches {
       list.remove(branch);
       throw error;
     }
-    savepoints.forEach(savepoint -> savepoint.include(branch));
     return branch;
+  }
+
+  private static void requireIsolation(Branch branch, int level) {
+    if (level > branch.isolation()) {
+      throw Errors.ISOLATION_TOO_LATE.with(
+          XaBranch.isolationLevel(level), branch.database().name(), XaBranch.isolationLevel(branch.isolation()));
+    }
   }
 
   /** Fails if a branch that was prepared now could probably not vote, and would keep its locks. */

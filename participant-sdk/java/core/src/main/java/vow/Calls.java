@@ -1,9 +1,12 @@
 package vow;
 
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+
 import java.net.URI;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.locks.ReentrantLock;
 import vow.internal.Errors;
 import vow.internal.Names;
@@ -13,8 +16,11 @@ final class Calls {
   private final Transaction transaction;
   /** Held while the first call requests the xid. A monitor would pin a virtual thread during that request. */
   private final ReentrantLock beginning = new ReentrantLock();
+  /** Concurrent shared calls would not name each other's branches, even if they go to different services. */
+  private final Semaphore sharedTurn = new Semaphore(1, true);
   private final Set<Names.Preparation> preparations = new LinkedHashSet<>();
   private int count;
+  private int countWithWork; // of the calls that have left a branch
   private int running;
   private boolean hasEnded;
   private volatile List<Integer> expectedStatuses = List.of();
@@ -23,35 +29,51 @@ final class Calls {
     this.transaction = transaction;
   }
 
+  static boolean canBeExpected(int status) {
+    return status / 100 == 2 || status / 100 == 4;
+  }
+
   Call begin(URI uri) {
     Vow vow = transaction.vow;
+    String target = Call.describe(uri);
+    CallMode mode = vow.modeOf(uri).orElse(transaction.options.calls());
 
-    // The query and the user information may be confidential.
-    String target =
-        uri.getScheme() + "://" + String.valueOf(uri.getRawAuthority()).replaceFirst(".*@", "") + uri.getRawPath();
-    boolean isSeata = vow.seataHosts.contains(uri);
     if (!vow.isParticipant(uri)) {
       throw Errors.HOST_NOT_LISTED.with(target);
     }
-    if (isSeata && !transaction.isRegistered()) {
+    if (vow.seataHosts.contains(uri) && !transaction.isRegistered()) {
       throw Errors.SEATA_NEEDS_REGISTERED.with(target);
+    }
+    if (mode == CallMode.SHARED && transaction.isRegistered()) {
+      throw Errors.REGISTERED_SHARE.with(target);
     }
 
     beginning.lock();
     try {
-      String xid = transaction.xid();
+      transaction.xid();
       transaction.requireTime(target, "begin");
-      return new Call(
-          transaction, target, xid, Names.callPath(transaction.path, open(target)), isSeata, expectedStatuses);
     } finally {
       beginning.unlock();
     }
+
+    // The call counts as running while it waits, and computes its headers only afterwards.
+    String path = Names.callPath(transaction.path, open(target));
+    List<Integer> expected = expectedStatuses;
+    if (mode == CallMode.SHARED) {
+      awaitTurn(target);
+    }
+    return new Call(transaction, uri, path, mode, expected);
+  }
+
+  /** Lets the next shared call begin. */
+  void endTurn() {
+    sharedTurn.release();
   }
 
   <T, E extends Exception> T expecting(List<Integer> statuses, Work<T, E> work) throws E {
-    if (statuses.stream().anyMatch(status -> status / 100 != 4)) {
+    if (!statuses.stream().allMatch(Calls::canBeExpected)) {
       throw transaction.fail(
-          Errors.BAD_OPTIONS.with("cannot expect " + statuses, "list only statuses from 400 to 499"));
+          Errors.BAD_OPTIONS.with("cannot expect " + statuses, "list only statuses from 200 to 299, or 400 to 499"));
     }
 
     List<Integer> outer = expectedStatuses;
@@ -63,14 +85,16 @@ final class Calls {
     }
   }
 
-  synchronized void complete(List<Names.Preparation> listed) {
+  synchronized void complete(List<Names.Preparation> listed, boolean hasLeftWork) {
     preparations.addAll(listed);
+    countWithWork += hasLeftWork ? 1 : 0;
     running--;
   }
 
   /** Adds the branches of a response that the handler has obtained by itself, and has passed on. */
   synchronized void addRelayed(List<Names.Preparation> listed) {
     preparations.addAll(listed);
+    countWithWork += listed.isEmpty() ? 0 : 1;
     count++;
   }
 
@@ -84,11 +108,39 @@ final class Calls {
     return count;
   }
 
+  synchronized int countWithWork() {
+    return countWithWork;
+  }
+
+  /** Returns whether a call has left work since {@link #countWithWork} had this value, or may still do so. */
+  synchronized boolean mayHaveWorkSince(int earlierCount) {
+    return countWithWork > earlierCount || running > 0;
+  }
+
   /** Returns the own branches and those of all responses, each once. */
   synchronized Set<Names.Preparation> allPreparations() {
     Set<Names.Preparation> all = new LinkedHashSet<>(transaction.branches.preparations());
     all.addAll(preparations);
     return all;
+  }
+
+  private void awaitTurn(String target) {
+    try {
+      if (!sharedTurn.tryAcquire() && !sharedTurn.tryAcquire(transaction.deadline.remainingMillis(), MILLISECONDS)) {
+        throw Errors.DEADLINE_PASSED.with(target, "begin");
+      }
+    } catch (InterruptedException interrupted) {
+      Thread.currentThread().interrupt();
+      throw Errors.SERVICE_UNREACHABLE.with(target, 0, interrupted);
+    }
+
+    // A failed call has rolled its shared branch back. This one would report that loss as retryable, although the first
+    // failure may recur in each attempt.
+    VowException earlier = transaction.failure();
+    if (earlier != null) {
+      endTurn();
+      throw earlier;
+    }
   }
 
   /** Returns the index of a new call. */

@@ -4,7 +4,8 @@ import java.util.List;
 
 /**
  * An incoming HTTP request and its response, for an integration with a server. The integration buffers the response,
- * and sends it only after {@link Vow#serve} or {@link Vow#serveStep} has returned.
+ * and sends it only after {@link Vow#serve} or {@link Vow#serveStep} has returned. Implement
+ * {@link HttpExchange} if a load balancer spreads shared calls over several instances.
  */
 public interface Exchange {
   /** {@return the method and the path, such as "POST /charges"} */
@@ -25,14 +26,26 @@ public interface Exchange {
   /** {@return the body that the handler has written} */
   byte[] body();
 
-  /** {@return the header vow-branches that the handler has tried to set, or null} It must not reach the caller. */
-  String relayedBranches();
+  /**
+   * {@return the value of a header that the handler has set, or null} The handler's own values of
+   * {@value Call#BRANCHES_HEADER}, {@value Call#RESOURCES_HEADER} and {@value Call#FAILED_HEADER} must not reach the
+   * caller.
+   */
+  String responseHeader(String name);
+
+  /** {@return the exception that has left the handler, and that the framework has turned into the response, or null} */
+  Throwable handledException();
 
   /** Sets a header of the response. */
   void setHeader(String name, String value);
 
   /** Discards the handler's response, and responds with this one. */
   void replaceResponse(int status, String contentType, byte[] body);
+
+  /** {@return whether the request may continue a shared branch, unless the client declines that for all requests} */
+  default boolean mayShare() {
+    return true;
+  }
 
   /** {@return whether the request belongs to a transaction} */
   default boolean hasTransaction() {

@@ -12,6 +12,8 @@ public interface Framework {
    */
   <T, E extends Exception> T within(Transaction transaction, Work<T, E> work) throws E;
 
-  /** Sends the changes that an ORM still holds to the databases. */
-  default void flush() {}
+  /** Sends the changes that an ORM still holds to the databases. Returns false if the framework cannot do that. */
+  default boolean flush() {
+    return false;
+  }
 }

@@ -51,6 +51,10 @@ final class InitiatedTransaction extends Transaction {
 
   /** Begins a registered transaction, which exists at the coordinator before any work. */
   void register() {
+    if (options.calls() == CallMode.SHARED) {
+      throw Errors.REGISTERED_SHARE.with("'" + name() + "'");
+    }
+
     ObjectNode request = Json.object().put("timeout_ms", timeout().toMillis()).put("name", name());
     xid = begin(Request.post("/v1/registered", request));
     needsTwoPhases = true;
@@ -76,11 +80,21 @@ final class InitiatedTransaction extends Transaction {
     return outcome == Outcome.ROLLED_BACK;
   }
 
+  /** Returns whether a branch of AT or TCC may have writes that are visible until its rollback has finished. */
+  boolean mayHaveVisibleWrites() {
+    return isRegistered() || calls.allPreparations().stream().anyMatch(Names.Preparation::isTcc);
+  }
+
   /**
-   * Rolls back a registered transaction. Until that has finished, the writes of a Seata service may be visible, so no
-   * attempt may follow.
+   * Requests the rollback, and waits until it has finished. Before that, neither the SDK nor the application may retry,
+   * because the next attempt could read the writes of this one.
    */
   void awaitRollback(Exception cause, boolean willRetry) {
+    boolean isRetryable = willRetry || cause instanceof VowException own && own.isRetryable();
+    if (!isRetryable && !isRegistered()) { // abandon() has requested the rollback.
+      return;
+    }
+
     ObjectNode request = describe(Json.object()).put("wait_finished_ms", WAIT_FINISHED.toMillis());
     Deadline until = Deadline.after(willRetry ? timeout() : WAIT_FINISHED);
     Predicate<Response> isFinal = response -> response.verdict() == Verdict.COMMITTED
@@ -90,7 +104,7 @@ final class InitiatedTransaction extends Transaction {
     if (verdict == Verdict.COMMITTED) {
       throw fail(Errors.COMMITTED_BY_OTHER.with(name(), cause));
     }
-    if (verdict != Verdict.ROLLED_BACK && willRetry) {
+    if (verdict != Verdict.ROLLED_BACK && isRetryable) {
       throw fail(Errors.ROLLBACK_UNFINISHED.with(name(), cause));
     }
   }

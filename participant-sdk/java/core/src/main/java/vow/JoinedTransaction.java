@@ -6,9 +6,11 @@ import static vow.internal.Coordinator.CALL_TIMEOUT;
 
 import java.time.Duration;
 import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import vow.database.XaBranch;
 import vow.internal.Deadline;
@@ -18,32 +20,59 @@ import vow.internal.Names;
 import vow.internal.Request;
 import vow.internal.Response;
 import vow.internal.Response.Verdict;
+import vow.internal.Use;
 
-/** The work of one request in its caller's transaction. It ends with the votes of its branches. */
+/** The work of one request in its caller's transaction. It ends with the votes or the enlistments of its branches. */
 final class JoinedTransaction extends Transaction {
   private final Exchange exchange;
   private boolean isDuplicate;
 
-  private JoinedTransaction(Vow vow, Exchange exchange, Names.Context context) {
-    super(vow, TransactionOptions.named(exchange.name()), context.path(), false);
+  private int status = 500; // of the handler
+  private boolean hasHiddenFailure; // The request has failed although that status is 2xx.
+  private Ending ending = Ending.FAILED;
+
+  /** The effect of a request that has not succeeded. */
+  private enum Ending {
+    /** The caller cannot commit. */
+    FAILED,
+    /** The request has left no work, so the caller may continue. */
+    REVERTED,
+    /** The request should have left no work, but has lost a shared branch. The caller needs the cause. */
+    NOT_REVERTED
+  }
+
+  private JoinedTransaction(Vow vow, Exchange exchange, Names.Context context, CallMode mode) {
+    super(vow, TransactionOptions.named(exchange.name()).withCalls(mode), context.path(), false);
     this.exchange = exchange;
     xid = context.xid();
 
     // A forged xid can have any deadline, but the longest timeout is three days.
     long remainingMillis = Names.deadlineMillis(xid) - System.currentTimeMillis();
     deadline = Deadline.after(Duration.ofMillis(Math.min(remainingMillis, Duration.ofDays(4).toMillis())));
+
+    if (mode == CallMode.SHARED && vow.shares && exchange.mayShare()) {
+      sharedCall = new SharedCall(this, exchange);
+    }
   }
 
   /** Runs the handler, and sets its response or an error. Throws the exception of a handler that has no response. */
   static void serve(Vow vow, Exchange exchange) throws Exception {
     JoinedTransaction transaction;
     try {
-      transaction = new JoinedTransaction(vow, exchange, parseContext(exchange));
+      transaction = new JoinedTransaction(vow, exchange, parseContext(exchange), parseMode(exchange));
+      Map<String, Use> uses = parseUses(exchange);
+      if (transaction.forward(uses)) {
+        return;
+      }
+      transaction.uses.addFromRequest(uses);
     } catch (VowException error) {
       Problem.send(exchange, error);
+      preventCaching(exchange);
       return;
     }
+
     transaction.serve();
+    preventCaching(exchange);
   }
 
   /** Returns the values of the headers that are not empty. */
@@ -68,21 +97,33 @@ final class JoinedTransaction extends Transaction {
       throw Errors.HANDLER_UNUSED.with(name());
     }
 
-    branches.prepare();
-    Response refusal = branches.vote(deadline.plus(CALL_TIMEOUT));
-    if (refusal != null) {
-      throw refusal.verdict() == Verdict.ROLLED_BACK ? refusal.toError(name())
-                                                     : Errors.IN_DOUBT.with(name(), refusal.describe());
+    // A transaction without any branch sends no commit, and a listener would then learn of a rollback.
+    boolean needsBranch = hasListeners() && calls.countWithWork() == 0;
+    if (!needsBranch) {
+      branches.endReaders();
+    }
+
+    if (sharedCall != null) {
+      sharedCall.keepWork();
+    } else {
+      prepareAndVote(needsBranch);
     }
   }
 
   @Override
   void abandon() {
+    if (canBeExpected()) {
+      revert();
+    }
+    if (sharedCall != null) {
+      sharedCall.abandon();
+    }
     branches.rollBack();
 
-    // A Seata caller could ignore the failure, and commit the part of the request that has voted.
+    // A Seata caller could ignore the failure, and commit the part of the request that has voted. It also takes any 2xx
+    // for a success.
     boolean mayHaveLeftWork = calls.count() > 0 || branches.voters().stream().anyMatch(XaBranch::hasVoted);
-    if (isRegistered() && (mayHaveLeftWork || isDuplicate)) {
+    if (isRegistered() && (mayHaveLeftWork || isDuplicate || hasHiddenFailure)) {
       refuse();
     }
   }
@@ -101,19 +142,24 @@ final class JoinedTransaction extends Transaction {
     }
   }
 
+  private boolean forward(Map<String, Use> listed) {
+    return options.calls() == CallMode.SHARED && exchange instanceof HttpExchange http
+        && Forwarding.forward(vow, http, xid, listed, deadline);
+  }
+
   private void serve() throws Exception {
     try {
       vow.tracing.span("vow.serve", Map.of("vow.name", name()), () -> xid, "prepared",
           () -> vow.framework.within(this, this::handle));
-      exchange.setHeader(Call.BRANCHES_HEADER, Names.formatBranches(calls.allPreparations()));
+      listBranches(Call.BRANCHES_HEADER);
     } catch (UnsuccessfulStatus unsuccessful) {
-      respondAfterFailure(unsuccessful.status);
+      respondAfterFailure();
     } catch (Exception error) {
       branches.onException(error);
       if (failure() == null) {
         throw error;
       }
-      respondAfterFailure(500);
+      sendProblem(failure());
     }
   }
 
@@ -122,37 +168,110 @@ final class JoinedTransaction extends Transaction {
     if (isDuplicate) {
       throw fail(Errors.DUPLICATE_PATH.with(name()));
     }
-
-    int status = exchange.handle();
-    String relayed = exchange.relayedBranches();
-    if (relayed != null) {
-      calls.addRelayed(Names.parseBranches(relayed).orElseThrow(() -> fail(Errors.BAD_RESPONSE.with(name()))));
+    if (isRegistered() && options.calls() == CallMode.SHARED) {
+      throw fail(Errors.REGISTERED_SHARE.with("'" + name() + "'"));
     }
+
+    status = exchange.handle();
+    branches.onException(exchange.handledException());
+    addRelayedResponse();
+    hasHiddenFailure = vow.hiddenFailures.isHiddenIn(exchange, status);
 
     // A client that follows a redirect would take the next response for the success of this request.
     if (status / 100 == 3 && status != 304) {
       throw fail(Errors.BAD_OPTIONS.with("'" + name() + "' has responded with a redirect, which rolls back its work",
           "respond with 2xx in a transaction, or call the final address"));
     }
-    if (status / 100 != 2) {
+    if (status / 100 != 2 || hasHiddenFailure) {
       throw new UnsuccessfulStatus(status);
     }
     return null;
   }
 
-  /** A handler may have caught the SDK's error. Its own status stands only if a retry would not change it. */
-  private void respondAfterFailure(int status) {
-    VowException error = failure();
-    if (error != null && (error.isRetryable() || status < 300 || status >= 500)) {
-      Vow.LOG.log(error.isRetryable() ? DEBUG : WARNING, "'" + name() + "' has failed", error);
-      Problem.send(exchange, error);
-      return;
+  /** The handler may have obtained a response by itself, as a gateway does, and have copied its headers. */
+  private void addRelayedResponse() {
+    Supplier<VowException> invalid = () -> fail(Errors.BAD_RESPONSE.with(name()));
+    String listed = exchange.responseHeader(Call.BRANCHES_HEADER);
+    String resources = exchange.responseHeader(Call.RESOURCES_HEADER);
+
+    if (listed != null) {
+      calls.addRelayed(Names.parseBranches(listed).orElseThrow(invalid));
+    } else if (exchange.responseHeader(Call.FAILED_HEADER) != null) {
+      calls.addRelayed(List.of());
+    }
+    if (listed != null && resources != null && !resources.isEmpty()) {
+      uses.add(Use.parseList(resources).orElseThrow(invalid));
+    }
+  }
+
+  private void prepareAndVote(boolean mayHaveReaders) {
+    for (XaBranch branch : branches.voters()) {
+      if (!mayHaveReaders || !branch.hasOnlyRead()) {
+        uses.report(branch.database().name(), Use.WRITTEN);
+      }
     }
 
-    boolean isExpectedError = status / 100 == 4 && status != 429 && error == null && calls.count() == 0;
-    if (isExpectedError) {
-      exchange.setHeader(Call.BRANCHES_HEADER, Names.formatBranches(List.of()));
+    branches.prepare();
+    Response refusal = branches.vote(deadline.plus(CALL_TIMEOUT));
+    if (refusal != null) {
+      throw refusal.verdict() == Verdict.ROLLED_BACK ? refusal.toError(name())
+                                                     : Errors.IN_DOUBT.with(name(), refusal.describe());
     }
+  }
+
+  /** Returns whether the failure is the handler's own, and this process can revert all work of the request. */
+  private boolean canBeExpected() {
+    boolean isRefusal = status / 100 == 4 && status != 429 || hasHiddenFailure && !isRegistered();
+    return isRefusal && failure() == null && calls.count() == 0;
+  }
+
+  private void revert() {
+    try {
+      if (sharedCall != null) {
+        sharedCall.revertWork();
+      }
+      ending = Ending.REVERTED;
+    } catch (VowException error) {
+      fail(error);
+      ending = Ending.NOT_REVERTED;
+    }
+  }
+
+  private void respondAfterFailure() {
+    VowException error = failure();
+    if (error != null && replacesResponse(error)) {
+      sendProblem(error);
+    } else if (ending == Ending.REVERTED) {
+      // A caller of release 0.2.0 would take a 2xx with vow-branches for a success.
+      listBranches(hasHiddenFailure ? Call.FAILED_HEADER : Call.BRANCHES_HEADER);
+    } else if (hasHiddenFailure) {
+      exchange.setHeader(Call.FAILED_HEADER, "0");
+    }
+  }
+
+  /** A handler may have caught the SDK's error. Its own response stands only if a retry would not change it. */
+  private boolean replacesResponse(VowException error) {
+    if (error.isRetryable() || ending == Ending.NOT_REVERTED) {
+      return true;
+    }
+
+    // An exception handler hides the remedy. After a failed call, it rather passes on the message of that service.
+    return hasHiddenFailure ? !error.code().equals(Errors.SERVICE_FAILED.code()) : status >= 500;
+  }
+
+  private void sendProblem(VowException error) {
+    Vow.LOG.log(error.isRetryable() ? DEBUG : WARNING, "'" + name() + "' has failed", error);
+    Problem.send(exchange, error);
+  }
+
+  private void listBranches(String header) {
+    Set<Names.Preparation> listed = ending == Ending.REVERTED ? new LinkedHashSet<>() : calls.allPreparations();
+    if (sharedCall != null) {
+      listed.addAll(sharedCall.preparations());
+    }
+
+    exchange.setHeader(header, Names.formatBranches(listed));
+    exchange.setHeader(Call.RESOURCES_HEADER, uses.responseHeader());
   }
 
   private void refuse() {
@@ -168,6 +287,31 @@ final class JoinedTransaction extends Transaction {
     if (response.verdict() != Verdict.ROLLED_BACK || response.text("reason").equals("preparation_mismatch")) {
       Vow.LOG.log(WARNING, "'" + name() + "' has failed, but could not roll back " + xid + ": " + response.describe());
     }
+  }
+
+  /** A cache could replay the response, or show uncommitted data to other clients. */
+  private static void preventCaching(Exchange exchange) {
+    exchange.setHeader("Cache-Control", "no-store");
+  }
+
+  /** A request without a mode comes from Seata, or from release 0.2.0. */
+  private static CallMode parseMode(Exchange exchange) {
+    List<String> values = values(exchange, Call.MODE_HEADER);
+    if (values.isEmpty()) {
+      return CallMode.SINGLE;
+    }
+    return Stream.of(CallMode.values())
+        .filter(mode -> values.equals(List.of(mode.headerValue())))
+        .findFirst()
+        .orElseThrow(() -> Errors.BAD_CONTEXT.with(Names.truncate(exchange.name(), 64)));
+  }
+
+  private static Map<String, Use> parseUses(Exchange exchange) {
+    String header = String.join(",", exchange.headers(Call.RESOURCES_HEADER));
+    if (header.isEmpty()) {
+      return Map.of();
+    }
+    return Use.parseList(header).orElseThrow(() -> Errors.BAD_CONTEXT.with(Names.truncate(exchange.name(), 64)));
   }
 
   private static Names.Context parseContext(Exchange exchange) {

@@ -156,6 +156,7 @@ public final class Resource implements DataSource {
     Branch branch = null;
     try {
       branch = transaction.branches.on(database);
+      transaction.branches.beforeStatement(branch, null);
       return access.apply(transaction, new Tables(branch));
     } catch (SQLException cause) {
       VowException error = branch == null ? null : transaction.branches.onError(branch, cause);

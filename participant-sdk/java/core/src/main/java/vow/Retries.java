@@ -1,11 +1,10 @@
 package vow;
 
-import static java.lang.System.Logger.Level.WARNING;
-
+import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.function.BooleanSupplier;
+import vow.internal.Deadline;
 import vow.internal.Errors;
 
 /** The attempts at one transaction. */
@@ -27,7 +26,9 @@ final class Retries {
   }
 
   private <T, E extends Exception> T repeat(Work<T, E> work) throws E {
+    Deadline lastBegin = Deadline.after(options.timeout() == null ? vow.timeout : options.timeout());
     String firstXid = null;
+
     for (int number = 1; ; number++) {
       attempt = new InitiatedTransaction(vow, options, false);
       attempt.firstAttempt = firstXid;
@@ -35,11 +36,16 @@ final class Retries {
         return span("vow.attempt", () -> runAttempt(work));
       } catch (Exception error) {
         firstXid = firstXid == null ? attempt.xid : firstXid;
-        boolean willRetry = number < options.maxAttempts() && permitsRetry(error) && !hasObstacle();
-        if (attempt.isRegistered() && attempt.isRolledBack()) {
+        Duration backoff = backoff(number);
+        Deadline lastBackoff = lastBegin.plus(backoff.negated());
+
+        boolean willRetry = number < options.maxAttempts() && permitsRetry(error) && !lastBackoff.hasPassed();
+        if (attempt.isRolledBack() && attempt.mayHaveVisibleWrites()) {
           attempt.awaitRollback(error, willRetry);
         }
-        if (!willRetry || !backOff(number)) {
+
+        // The wait for the rollback may have used up the time.
+        if (!willRetry || lastBackoff.hasPassed() || !sleep(backoff)) {
           throw error;
         }
       }
@@ -62,6 +68,9 @@ final class Retries {
       // Libraries and applications wrap a transient error in exceptions that do not say that a retry may help.
       attempt.branches.onException(error);
       VowException failure = attempt.failure();
+      if (error instanceof VowException later && later.isRetryable() && isRefusal(failure)) {
+        throw failure; // It would recur, and may have caused the later error.
+      }
       if (error instanceof VowException || failure == null || !failure.isRetryable()) {
         throw error;
       }
@@ -71,6 +80,10 @@ final class Retries {
       }
       throw failure;
     }
+  }
+
+  private static boolean isRefusal(VowException failure) {
+    return failure != null && failure.code().equals(Errors.SERVICE_FAILED.code()) && !failure.isRetryable();
   }
 
   private <T> T requireFinished(T result) {
@@ -88,21 +101,15 @@ final class Retries {
         && failure != null && failure.isRetryable() && !failure.code().equals(Errors.NO_COORDINATOR.code());
   }
 
-  private boolean hasObstacle() {
-    for (Map.Entry<String, BooleanSupplier> obstacle : attempt.obstaclesToRetry.entrySet()) {
-      if (obstacle.getValue().getAsBoolean()) {
-        Vow.LOG.log(WARNING, "'" + options.name() + "' is not retried, because " + obstacle.getKey());
-        return true;
-      }
-    }
-    return false;
+  private static Duration backoff(int failedAttempts) {
+    long millis = Math.min(MAX_BACKOFF_MILLIS, INITIAL_BACKOFF_MILLIS << Math.min(failedAttempts - 1, 16));
+    return Duration.ofMillis(ThreadLocalRandom.current().nextLong(millis / 2, millis + 1));
   }
 
   /** Returns false if the thread is interrupted. */
-  private static boolean backOff(int failedAttempts) {
-    long millis = Math.min(MAX_BACKOFF_MILLIS, INITIAL_BACKOFF_MILLIS << Math.min(failedAttempts - 1, 16));
+  private static boolean sleep(Duration duration) {
     try {
-      Thread.sleep(ThreadLocalRandom.current().nextLong(millis / 2, millis + 1));
+      Thread.sleep(duration.toMillis());
       return true;
     } catch (InterruptedException interrupted) {
       Thread.currentThread().interrupt();

@@ -15,14 +15,14 @@ import vow.internal.Errors;
 public final class Savepoint {
   private final Transaction transaction;
   private final Map<Branch, java.sql.Savepoint> byBranch = new LinkedHashMap<>();
-  private final int callCount;
+  private final int callsWithWork;
   private final int sagaCount;
   private final int listenerCount;
   private final boolean wasRollbackOnly;
 
   Savepoint(Transaction transaction) {
     this.transaction = transaction;
-    callCount = transaction.calls.count();
+    callsWithWork = transaction.calls.countWithWork();
     sagaCount = countSagas();
     listenerCount = transaction.listeners.size();
     wasRollbackOnly = transaction.isRollbackOnly;
@@ -30,11 +30,11 @@ public final class Savepoint {
 
   /** Reverts the statements and callbacks since the savepoint. Work that it cannot revert prevents the commit. */
   public void rollback() {
-    if (transaction.calls.count() > callCount || countSagas() > sagaCount) {
-      preventCommit("a savepoint cannot revert a call or a saga");
+    if (transaction.calls.mayHaveWorkSince(callsWithWork) || countSagas() > sagaCount) {
+      transaction.branches.failToRevert("a call or a saga");
     }
-    if (!transaction.synchronizations.isEmpty()) {
-      preventCommit("a savepoint cannot revert the entities of JPA");
+    if (transaction.hasOrm()) {
+      transaction.branches.failToRevert("the entities of JPA");
     }
 
     byBranch.forEach((branch, savepoint) -> run(branch, () -> branch.connection().rollback(savepoint)));
@@ -53,12 +53,6 @@ public final class Savepoint {
 
   void include(Branch branch) {
     run(branch, () -> byBranch.put(branch, branch.connection().setSavepoint()));
-  }
-
-  /** If a transient error has caused the return, another attempt may not need it. */
-  private void preventCommit(String reason) {
-    VowException transientError = transaction.branches.unresolvedError();
-    transaction.fail(transientError != null ? transientError : Errors.ROLLBACK_ONLY.with(transaction.name(), reason));
   }
 
   private int countSagas() {

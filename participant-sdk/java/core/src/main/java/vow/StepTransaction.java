@@ -9,6 +9,7 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.Arrays;
 import java.util.Map;
+import java.util.Objects;
 import vow.database.Branch;
 import vow.database.Database;
 import vow.database.Tables;
@@ -161,6 +162,14 @@ final class StepTransaction extends Transaction {
 
   private Void handle() throws Exception {
     status = exchange.handle();
+
+    // The coordinator would take the step for completed.
+    if (vow.hiddenFailures.isHiddenIn(exchange, status)) {
+      status = 500;
+      exchange.replaceResponse(status, Objects.requireNonNullElse(exchange.responseHeader("Content-Type"), JSON),
+          exchange.body());
+    }
+
     if (status / 100 != 2 || status == 202) {
       throw new UnsuccessfulStatus(status);
     }

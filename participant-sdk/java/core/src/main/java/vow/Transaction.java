@@ -14,7 +14,6 @@ import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import vow.database.Branch;
 import vow.database.Database;
@@ -51,25 +50,27 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
    */
   private enum State { ACTIVE, ENDING, FINISHED }
 
-  private static final Duration TIME_TO_CANCEL = Duration.ofSeconds(1);
+  static final Duration TIME_TO_CANCEL = Duration.ofSeconds(1);
 
   final Vow vow;
   final TransactionOptions options;
   final String path;
   final Branches branches;
   final Calls calls = new Calls(this);
-  final Map<String, BooleanSupplier> obstaclesToRetry = new LinkedHashMap<>();
+  final ResourceUses uses = new ResourceUses(this);
   final List<Consumer<Outcome>> listeners = new ArrayList<>();
   final List<Synchronization> synchronizations = new CopyOnWriteArrayList<>();
 
   volatile String xid; // null until it is needed
   volatile Deadline deadline; // null for a local transaction without a timeout
   volatile boolean isRollbackOnly;
+  SharedCall sharedCall; // null unless this is a request that continues shared branches
   Map<String, String> labels = Map.of();
 
   private volatile State state = State.ACTIVE;
   private final AtomicReference<VowException> failure = new AtomicReference<>();
   private volatile boolean isLocal;
+  private boolean expectsListener;
   private Future<?> timer;
 
   Transaction(Vow vow, TransactionOptions options, String path, boolean isLocal) {
@@ -118,12 +119,12 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   }
 
   /**
-   * Makes this attempt the last one if the condition holds after it, because a rollback does not restore objects.
+   * Announces a listener that a framework can add only once the transaction has ended in this process.
    *
    * @hidden
    */
-  public void preventRetryIf(BooleanSupplier condition, String reason) {
-    obstaclesToRetry.put(reason, condition);
+  public void expectListener() {
+    expectsListener = true;
   }
 
   /** Prevents the commit. */
@@ -172,7 +173,8 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   }
 
   /**
-   * Lets the calls of the work end with one of these 4xx statuses, without preventing the commit.
+   * Lets the calls of the work fail with one of these statuses, without preventing the commit. A status is a 4xx, or a
+   * 2xx that the service uses for failures.
    *
    * <pre>{@code
    * Transaction transaction = vow.current().orElseThrow();
@@ -197,7 +199,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   }
 
   /**
-   * Begins a call to another service, for an integration with an HTTP client.
+   * Begins a call to another service, for an integration with an HTTP client. A shared call waits for the previous one.
    *
    * <pre>{@code
    * URI uri = URI.create("http://payments:8080/charges");
@@ -207,9 +209,10 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
    *
    * try {
    *   HttpResponse<byte[]> response = httpClient.send(request.build(), BodyHandlers.ofByteArray());
-   *   String branches = response.headers().firstValue(Call.BRANCHES_HEADER).orElse(null);
-   *   boolean isProblem = response.headers().firstValue("Content-Type").orElse("").startsWith(Call.PROBLEM_TYPE);
-   *   call.complete(response.statusCode(), branches, isProblem ? response.body() : null);
+   *   HttpHeaders headers = response.headers();
+   *   boolean isProblem = headers.firstValue("Content-Type").orElse("").startsWith(Call.PROBLEM_TYPE);
+   *   byte[] problem = isProblem ? response.body() : null;
+   *   call.complete(response.statusCode(), name -> headers.firstValue(name).orElse(null), problem);
    * } catch (IOException error) {
    *   throw call.fail(error);
    * }
@@ -223,15 +226,21 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   }
 
   /**
+   * Finishes the checks of calls that have completed on other threads. It has an effect only on the transaction's own.
+   *
+   * @hidden
+   */
+  public void afterCalls() {
+    uses.flushAfterCallback();
+  }
+
+  /**
    * Requires at least this isolation level of JDBC. Throws if a branch has already begun at a lower one.
    *
    * @hidden
    */
   public void requireIsolation(int level) {
-    guarded(() -> {
-      branches.requireIsolation(level);
-      return null;
-    });
+    check(() -> branches.requireIsolation(level));
   }
 
   /**
@@ -282,6 +291,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
       flush();
       state = State.ENDING;
       requireCommittable();
+      check(uses::beforeEnd);
     } catch (RuntimeException | Error error) {
       rollBack();
       throw error;
@@ -330,6 +340,15 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     return state == State.ACTIVE;
   }
 
+  /** Returns whether an ORM may hold changes that it has not sent yet. Hibernate sends them in its synchronization. */
+  final boolean hasOrm() {
+    return !synchronizations.isEmpty();
+  }
+
+  final boolean hasListeners() {
+    return expectsListener || !listeners.isEmpty();
+  }
+
   final boolean isRegistered() {
     return xid != null && Names.isRegistered(xid);
   }
@@ -341,6 +360,14 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     } catch (VowException error) {
       throw fail(error);
     }
+  }
+
+  /** Runs a check of the SDK, whose error prevents the commit in the same way. */
+  final void check(Runnable action) {
+    guarded(() -> {
+      action.run();
+      return null;
+    });
   }
 
   final void requireActive(String subject) {

@@ -8,6 +8,8 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
@@ -52,10 +54,20 @@ public final class Vow implements AutoCloseable {
   final Hosts seataHosts;
   final Map<String, String> callHeaders;
   final Tracing tracing;
+  final HiddenFailures hiddenFailures;
+  final boolean shares;
+  final String service; // null if the header Host names the service
+  final String instanceUrl; // null if it is the local address of each connection
+  final String processId = Names.randomHex(16);
+  final SharedBranches sharedBranches = new SharedBranches(this);
+  /** The hosts of an earlier release about which a warning has been logged. */
+  final Set<String> outdatedHosts = ConcurrentHashMap.newKeySet();
   final ServedPaths servedPaths = new ServedPaths();
   volatile Framework framework = this::within;
 
   private final Hosts hosts;
+  private final Hosts sharedHosts;
+  private final Hosts separateHosts;
   private final Map<String, Resource> resources = new ConcurrentSkipListMap<>();
   private final ThreadLocal<Transaction> bound = new ThreadLocal<>();
   private final ScheduledExecutorService timer = Timers.create("vow-deadlines", 1);
@@ -67,9 +79,15 @@ public final class Vow implements AutoCloseable {
     timeout = builder.timeout;
     outcomeTimeout = builder.outcomeTimeout;
     hosts = new Hosts(builder.hosts);
+    sharedHosts = new Hosts(builder.sharedHosts);
+    separateHosts = new Hosts(builder.separateHosts);
     seataHosts = new Hosts(builder.seataHosts);
     callHeaders = Map.copyOf(builder.callHeaders);
     tracing = new Tracing(builder.tracer);
+    hiddenFailures = new HiddenFailures(builder.failurePredicate);
+    shares = builder.share;
+    service = builder.service;
+    instanceUrl = builder.validInstanceUrl();
   }
 
   /** {@return a builder, whose defaults come from the environment} */
@@ -147,8 +165,8 @@ public final class Vow implements AutoCloseable {
   }
 
   /**
-   * Runs the work in a transaction. It commits if the work returns, and rolls back on any exception. After a transient
-   * failure, the work runs again. If the thread already has a transaction, the work joins it.
+   * Runs the work in a transaction. It commits if the work returns, and rolls back on any exception. The work runs
+   * once, unless the options allow more attempts. If the thread already has a transaction, the work joins it.
    *
    * <pre>{@code
    * var options = TransactionOptions.named("place-order").withTimeout(Duration.ofSeconds(30));
@@ -251,7 +269,7 @@ public final class Vow implements AutoCloseable {
    * @hidden
    */
   public boolean isParticipant(URI uri) {
-    return hosts.contains(uri) || seataHosts.contains(uri);
+    return hosts.contains(uri) || seataHosts.contains(uri) || modeOf(uri).isPresent();
   }
 
   /**
@@ -308,9 +326,14 @@ public final class Vow implements AutoCloseable {
     framework = integration;
   }
 
-  /** Waits for up to 5 s for the callbacks of served requests, and closes the connections to the coordinator. */
+  /**
+   * Rolls back the shared branches that are not prepared, waits for up to 5 s for the callbacks of served requests, and
+   * closes the connections to the coordinator.
+   */
   @Override
   public void close() {
+    sharedBranches.close();
+
     try {
       long lost = outcomes.drain(Deadline.after(InitiatedTransaction.WAIT_FINISHED));
       if (lost > 0) {
@@ -350,6 +373,18 @@ public final class Vow implements AutoCloseable {
   ObjectNode addTraceparent(ObjectNode request) {
     String traceparent = tracing.traceparent();
     return traceparent == null ? request : request.put("traceparent", traceparent);
+  }
+
+  /** Returns the call mode with which the application has listed the host. */
+  Optional<CallMode> modeOf(URI uri) {
+    if (sharedHosts.contains(uri)) {
+      return Optional.of(CallMode.SHARED);
+    }
+    return separateHosts.contains(uri) ? Optional.of(CallMode.SEPARATE) : Optional.empty();
+  }
+
+  boolean serves(String resource) {
+    return resources.containsKey(resource);
   }
 
   String anyResourceName() {

@@ -30,12 +30,18 @@ public final class VowBuilder {
   Duration timeout = Duration.ofSeconds(10);
   Duration outcomeTimeout = Duration.ofSeconds(30);
   List<String> hosts = List.of();
+  List<String> sharedHosts = List.of();
+  List<String> separateHosts = List.of();
   List<String> seataHosts = List.of();
   final Map<String, String> callHeaders = new HashMap<>();
   Tracer tracer;
+  FailurePredicate failurePredicate = (status, headers, body) -> false;
+  boolean share = true;
+  String service;
 
   private Duration coordinatorTimeout = Duration.ofSeconds(5);
   private String endpoints;
+  private String instanceUrl;
   private String token;
   private Path caFile;
   private Path certFile;
@@ -47,6 +53,8 @@ public final class VowBuilder {
     environment.values().removeIf(String::isEmpty);
 
     endpoints = environment.getOrDefault("VOW_ENDPOINTS", "127.0.0.1");
+    service = environment.get("VOW_SERVICE");
+    instanceUrl = environment.get("VOW_INSTANCE_URL");
     token = environment.get("VOW_TOKEN");
     caFile = path(environment.get("VOW_CA_FILE"));
     certFile = path(environment.get("VOW_CERT_FILE"));
@@ -113,6 +121,18 @@ public final class VowBuilder {
     return this;
   }
 
+  /** Lists the services whose calls always have the mode {@link CallMode#SHARED}. They take part too. */
+  public VowBuilder sharedHosts(Collection<String> value) {
+    sharedHosts = List.copyOf(value);
+    return this;
+  }
+
+  /** Lists the services whose calls always have the mode {@link CallMode#SEPARATE}. They take part too. */
+  public VowBuilder separateHosts(Collection<String> value) {
+    separateHosts = List.copyOf(value);
+    return this;
+  }
+
   /** Lists the services that use Seata's client. Only a registered transaction can call them. */
   public VowBuilder seataHosts(Collection<String> value) {
     seataHosts = List.copyOf(value);
@@ -125,6 +145,38 @@ public final class VowBuilder {
     return this;
   }
 
+  /**
+   * Lets this service decline to share its branches, as one must that is frozen between requests. The default is true.
+   */
+  public VowBuilder share(boolean value) {
+    share = value;
+    return this;
+  }
+
+  /**
+   * Names this service. Only instances with the same name forward shared calls to each other. The default is
+   * VOW_SERVICE, or else the header Host of each request.
+   */
+  public VowBuilder service(String value) {
+    service = value;
+    return this;
+  }
+
+  /**
+   * Sets the address at which the service's other instances reach this one. The default is VOW_INSTANCE_URL, or else
+   * the local address of each request's connection.
+   */
+  public VowBuilder instanceUrl(String value) {
+    instanceUrl = value;
+    return this;
+  }
+
+  /** Sets the test for this service's responses that report a failure with the status 2xx. */
+  public VowBuilder failurePredicate(FailurePredicate value) {
+    failurePredicate = value;
+    return this;
+  }
+
   /** Sets the receiver of spans. */
   public VowBuilder tracer(Tracer value) {
     tracer = value;
@@ -134,6 +186,14 @@ public final class VowBuilder {
   /** {@return the client} It connects at its first need. */
   public Vow build() {
     return new Vow(this);
+  }
+
+  String validInstanceUrl() {
+    if (instanceUrl != null && Endpoint.parseUrl(instanceUrl).isEmpty()) {
+      throw Errors.BAD_OPTIONS.with("invalid instance URL '" + instanceUrl + "'",
+          "write http://HOST[:PORT] or https://HOST[:PORT], without a path");
+    }
+    return instanceUrl;
   }
 
   Coordinator newCoordinator() {

@@ -10,10 +10,13 @@ import java.util.Map;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
+import org.springframework.http.MediaType;
 import org.springframework.http.ResponseEntity;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RequestBody;
 import org.springframework.web.bind.annotation.RestController;
+import vow.CallMode;
+import vow.FailurePredicate;
 import vow.TransactionOptions;
 import vow.Vow;
 import vow.VowException;
@@ -50,34 +53,54 @@ public class Bank {
     return request -> request.getHeader("bank-untrusted") == null;
   }
 
+  @Bean
+  static FailurePredicate failurePredicate(ObjectMapper json) {
+    return (status, headers, body) -> {
+      try {
+        return json.readTree(body).path("code").asInt() == 500;
+      } catch (IOException notJson) {
+        return false;
+      }
+    };
+  }
+
   @PostMapping("/run")
-  Map<String, String> run(@RequestBody JsonNode request) {
+  Map<String, Object> run(@RequestBody JsonNode request) {
     JsonNode work = request.get("work");
     var options = TransactionOptions.named("bank")
         .withTimeout(Duration.ofMillis(request.get("timeout_ms").asLong()))
-        .withMaxAttempts(request.get("attempts").asInt())
+        .withMaxAttempts(request.path("attempts").asInt(1))
+        .withCalls(CallMode.valueOf(request.path("calls").asText("single").toUpperCase(Locale.ROOT)))
         .withRegistered(request.path("registered").asBoolean());
 
     try {
       return Map.of("outcome", "committed", "xid", vow.run(options, () -> {
-        worker.run(work);
+        try {
+          worker.run(work);
+        } catch (Worker.CallFailed failed) {
+          return ""; // The commit fails with the SDK's error for that call.
+        }
         return work.size() == 1 && work.has("xa") ? "" : vow.current().orElseThrow().xid();
       }));
     } catch (VowException error) {
       return Map.of("outcome", error.outcome().name().toLowerCase(Locale.ROOT), "code", error.code(),
-          "remedy", error.remedy(), "message", error.getMessage());
+          "remedy", error.remedy(), "message", error.getMessage(), "retryable", error.isRetryable());
     } catch (RuntimeException error) {
-      return Map.of("outcome", "rolled_back", "code", "", "remedy", "", "message", error.toString());
+      return Map.of("outcome", "rolled_back", "code", "", "remedy", "", "message", error.toString(),
+          "retryable", false);
     }
   }
 
   /** Parses the body itself, because not every conformance program declares its content type. */
-  @PostMapping({"/serve", "/serve/unused"})
-  ResponseEntity<Void> serve(@RequestBody byte[] body) throws IOException {
+  @PostMapping({"/serve", "/serve/unused", "/serve/unshared"})
+  ResponseEntity<JsonNode> serve(@RequestBody byte[] body) throws IOException {
     JsonNode work = json.readTree(body);
     Worker.ignoringErrorsIf(work.path("catch").asBoolean(), () -> worker.run(work));
     int status = work.path("status").asInt(200);
-    return ResponseEntity.status(status).location(status / 100 == 3 ? URI.create("/serve") : null).build();
+    return ResponseEntity.status(status)
+        .location(status / 100 == 3 ? URI.create("/serve") : null)
+        .contentType(MediaType.APPLICATION_JSON)
+        .body(work.get("body"));
   }
 
   @PostMapping("/step")

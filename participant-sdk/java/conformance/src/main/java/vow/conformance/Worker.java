@@ -7,11 +7,14 @@ import java.io.UncheckedIOException;
 import java.net.URI;
 import java.sql.Connection;
 import java.util.List;
+import org.springframework.http.HttpHeaders;
 import org.springframework.http.HttpMethod;
+import org.springframework.http.HttpStatusCode;
 import org.springframework.http.MediaType;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.stereotype.Component;
 import org.springframework.web.client.RestClient;
+import vow.Call;
 import vow.Message;
 import vow.Resource;
 import vow.Saga;
@@ -20,6 +23,9 @@ import vow.Vow;
 /** Executes the work and the SQL of a request. */
 @Component
 class Worker {
+  /** Ends the work after a failed response that the SDK has recorded, and has passed on to the application. */
+  static final class CallFailed extends RuntimeException {}
+
   private final Vow vow;
   private final JdbcTemplate database;
   private final RestClient http;
@@ -92,14 +98,27 @@ class Worker {
       request.contentType(MediaType.APPLICATION_JSON).body(call.get("work").toString());
     }
 
-    // The SDK judges the status.
     List<Integer> expected = call.path("expect").valueStream().map(JsonNode::asInt).toList();
     if (call.path("outside").asBoolean()) {
       vow.withoutTransaction(() -> request.retrieve().toBodilessEntity());
-    } else {
-      vow.current().orElseThrow().expecting(
-          expected, () -> request.exchange((sent, response) -> response.getStatusCode()));
+      return;
     }
+
+    boolean mayContinue = vow.current().orElseThrow().expecting(expected, () -> request.exchange(
+        (sent, response) -> mayContinue(response.getStatusCode(), response.getHeaders(), expected)));
+    if (!mayContinue) {
+      throw new CallFailed();
+    }
+  }
+
+  private static boolean mayContinue(HttpStatusCode status, HttpHeaders headers, List<Integer> expected) {
+    String failed = headers.getFirst(Call.FAILED_HEADER);
+    if (status.is2xxSuccessful() && failed == null) {
+      return true;
+    }
+
+    boolean isReverted = failed == null ? headers.getFirst(Call.BRANCHES_HEADER) != null : !failed.equals("0");
+    return isReverted && expected.contains(status.value());
   }
 
   private Resource resource() {

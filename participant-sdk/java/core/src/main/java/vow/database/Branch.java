@@ -9,6 +9,8 @@ import java.sql.SQLException;
 import java.sql.SQLFeatureNotSupportedException;
 import java.sql.SQLWarning;
 import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.ReentrantLock;
@@ -35,6 +37,7 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   final Database database;
   final Connection connection;
   final Database.Settings settings;
+  final Reads reads = new Reads();
 
   /** Keeps {@link #abort} from closing a connection that has returned to the pool. */
   private final ReentrantLock releaseLock = new ReentrantLock();
@@ -62,6 +65,12 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
     return connection;
   }
 
+  /** Returns the level that the branch has begun with. Without a requested one, READ COMMITTED is the lowest. */
+  public int isolation() {
+    int requested = settings.isolation();
+    return requested == Connection.TRANSACTION_NONE ? Connection.TRANSACTION_READ_COMMITTED : requested;
+  }
+
   /** Begins the database's transaction. After a failure, the connection is released. */
   public abstract void begin();
 
@@ -80,6 +89,25 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
     } catch (SQLException | RuntimeException error) {
       discard();
     }
+  }
+
+  /** Notes a statement of the application that looks like a read. */
+  public final void onRead(String sql) {
+    reads.add(sql);
+  }
+
+  /** Notes work that may write or lock. That includes any use of the connection that the SDK cannot see. */
+  public final void onWrite() {
+    reads.onWrite();
+  }
+
+  public final boolean hasWritten() {
+    return reads.hasWritten();
+  }
+
+  /** Returns whether a rollback would lose nothing, and a second branch would read the same. It may ask the server. */
+  public boolean hasOnlyRead() {
+    return !hasWritten() && isolation() == Connection.TRANSACTION_READ_COMMITTED;
   }
 
   /** Notes that a statement of the application has failed. */
@@ -221,6 +249,17 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
     try (Statement statement = connection.createStatement(); ResultSet rows = statement.executeQuery(sql)) {
       return rows.next() ? rows.getString(column) : null;
     }
+  }
+
+  /** Returns the first column of all rows. */
+  final List<String> queryAll(String sql) throws SQLException {
+    List<String> values = new ArrayList<>();
+    try (Statement statement = connection.createStatement(); ResultSet rows = statement.executeQuery(sql)) {
+      while (rows.next()) {
+        values.add(rows.getString(1));
+      }
+    }
+    return values;
   }
 
   /** An error without an SQLSTATE comes from a pool that has closed the connection. */

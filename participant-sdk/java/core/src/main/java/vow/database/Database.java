@@ -25,10 +25,16 @@ public final class Database {
    */
   public record Settings(String path, String xid, int isolation, boolean isReadOnly, boolean isLocal) {}
 
+  /** A way to take a connection from the pool. */
+  public interface ConnectionSource {
+    Connection get() throws SQLException;
+  }
+
   private final String name;
   private final boolean isEnlisted;
   private final DataSource pool;
   private final String tablePrefix;
+  private final HolderKey holderKey = new HolderKey(this);
   private volatile Product product; // null before the first connection
 
   /** By physical connection. */
@@ -54,6 +60,10 @@ public final class Database {
     return pool;
   }
 
+  public HolderKey holderKey() {
+    return holderKey;
+  }
+
   public Product product() throws SQLException {
     if (product == null) {
       try (Connection connection = pool.getConnection()) {
@@ -73,15 +83,15 @@ public final class Database {
   }
 
   /** Takes a connection for a new branch, which has not begun yet. Throws the pool's exception. */
-  public Branch newBranch(Settings settings) throws SQLException {
+  public Branch newBranch(Settings settings, ConnectionSource source) throws SQLException {
     boolean mayPrepare = isEnlisted && !settings.isReadOnly();
     if (product() == Product.POSTGRES && mayPrepare) {
-      return new PostgresBranch(this, pool.getConnection(), settings);
+      return new PostgresBranch(this, source.get(), settings);
     }
     if (product() == Product.MYSQL && mayPrepare && !settings.isLocal()) {
-      return new MysqlBranch(this, pool.getConnection(), settings);
+      return new MysqlBranch(this, source.get(), settings);
     }
-    return new JdbcBranch(this, pool.getConnection(), settings);
+    return new JdbcBranch(this, source.get(), settings);
   }
 
   boolean isSupported() {

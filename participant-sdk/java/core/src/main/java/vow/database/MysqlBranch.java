@@ -85,6 +85,15 @@ final class MysqlBranch extends XaBranch {
     return "XA ROLLBACK " + xaId();
   }
 
+  /** The server does not say whether a transaction has written, but a read can do so only through these objects. */
+  @Override
+  String hiddenEffectsQuery() {
+    return """
+        SELECT routine_name FROM information_schema.routines WHERE routine_type = 'FUNCTION' AND routine_schema <> 'sys'
+        UNION ALL SELECT table_name FROM information_schema.views WHERE table_schema <> 'sys' LIMIT 1000000
+        """;
+  }
+
   @Override
   void restoreSettings() throws SQLException {
     if (hasChangedSettings) {

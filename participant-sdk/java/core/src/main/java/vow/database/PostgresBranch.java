@@ -85,6 +85,20 @@ final class PostgresBranch extends XaBranch {
     return "rollback prepared '" + preparedName() + "'";
   }
 
+  /** A notification has neither a transaction ID nor a lock before the commit. */
+  @Override
+  String hiddenEffectsQuery() {
+    return """
+        select '' where pg_catalog.txid_current_if_assigned() is not null
+          or pg_catalog.current_setting('transaction_isolation') <> 'read committed'
+          or pg_catalog.current_setting('vow.nonce', true) is distinct from '%s'
+          or exists (select from pg_catalog.pg_locks where pid = pg_catalog.pg_backend_pid()
+                     and (locktype = 'advisory' or locktype <> 'virtualxid' and mode <> 'AccessShareLock'))
+        union all select 'pg_notify'
+        union all select proname::text from pg_catalog.pg_proc where oid >= 16384 and prosrc ilike '%%notify%%'
+        """.formatted(preparation.nonce());
+  }
+
   @Override
   void restoreSettings() throws SQLException {
     connection.setAutoCommit(hadAutoCommit);

@@ -1,24 +1,55 @@
 package vow.database;
 
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import vow.internal.Errors;
 
 /**
- * The check for statements that would end a branch, or that rely on its immediate commit. It accepts what it cannot
- * see, such as the body of a function, because the marker of a branch still detects a hidden commit.
+ * The scanner of the application's SQL. It finds statements that would end a branch or rely on its immediate commit,
+ * and tells reads from writes. It accepts what it cannot see, such as the body of a function, because the marker of a
+ * branch still detects a hidden commit, and the server a hidden write.
  */
 public final class SqlText {
   private static final List<String> POSTGRES_LOCKS =
       List.of("pg_advisory_lock", "pg_advisory_lock_shared", "pg_try_advisory_lock", "pg_try_advisory_lock_shared");
   private static final List<String> MYSQL_LOCKS = List.of("get_lock");
+  private static final List<String> QUERIES = List.of("select", "with", "show");
+  /** In a query, these belong to a write or to FOR UPDATE. An insert or a merge has INTO. */
+  private static final List<String> WRITING_WORDS = List.of("into", "update", "delete");
 
-  /** The keywords of a statement that begins or ends a transaction, and a function that locks for the session. */
-  record Findings(String control, String sessionLock) {}
+  /** A statement on a savepoint. Its name is a string, or the object of JDBC. */
+  public record SavepointCommand(Kind kind, Object name) {
+    public enum Kind { SET, RELEASE, ROLLBACK }
+  }
+
+  /**
+   * The result of a scan.
+   *
+   * @param control the keywords of a statement that begins or ends a transaction, or null
+   * @param sessionLock a function that locks for the session, or null
+   * @param isRead true if the text has only queries without a locking clause, and statements on savepoints
+   */
+  public record Findings(
+      CharSequence sql, String control, String sessionLock, boolean isRead, List<SavepointCommand> savepoints) {
+    /** Throws if the text is not allowed in a branch of the database. */
+    public void requireAllowed(Database database) {
+      if (control != null) {
+        throw Errors.BAD_OPTIONS.with(
+            "cannot run " + control.toUpperCase(Locale.ROOT) + " on " + database.name() + " in a transaction",
+            "remove the statement; Vow commits or rolls back the work");
+      }
+      if (sessionLock != null) {
+        throw Errors.SESSION_LOCK.with(sessionLock, database.name());
+      }
+    }
+  }
 
   private final SqlTokens tokens;
   private final boolean isPostgres;
+  private final List<SavepointCommand> savepoints = new ArrayList<>();
   private String sessionLock;
+  private boolean isRead = true;
   /** In the body of a function that PostgreSQL opens with BEGIN ATOMIC, END closes that body. */
   private boolean isInBody;
 
@@ -27,41 +58,59 @@ public final class SqlText {
     this.isPostgres = isPostgres;
   }
 
-  /** Throws if the statement is not allowed in a branch of the database. */
-  public static void check(Database database, String sql) {
-    Findings findings = scan(sql, database.isPostgres());
-    if (findings.control() != null) {
-      throw Errors.BAD_OPTIONS.with(
-          "cannot run " + findings.control().toUpperCase(Locale.ROOT) + " on " + database.name() + " in a transaction",
-          "remove the statement; Vow commits or rolls back the work");
-    }
-    if (findings.sessionLock() != null) {
-      throw Errors.SESSION_LOCK.with(findings.sessionLock(), database.name());
-    }
+  /** Scans the text in the dialect of a database that has had a branch. */
+  public static Findings scan(Database database, String sql) {
+    return scan(sql, database.isPostgres());
   }
 
-  /** Reads the text up to its first transaction control. A finding that is absent is null. */
+  /** Reads the text up to its first transaction control. */
   static Findings scan(CharSequence sql, boolean isPostgres) {
     var text = new SqlText(sql, isPostgres);
     String control = null;
     while (control == null && !text.tokens.isAtEnd()) {
-      control = text.readControl();
+      control = text.readStart();
       text.readRestOfStatement();
     }
-    return new Findings(control, text.sessionLock);
+    return new Findings(sql, control, text.sessionLock, text.isRead && control == null, text.savepoints);
   }
 
   /** Reads the first words of a statement, and returns them if they control the transaction. */
+  private String readStart() {
+    if (tokens.accept("savepoint")) {
+      savepoints.add(new SavepointCommand(SavepointCommand.Kind.SET, tokens.name()));
+      return null;
+    }
+    if (tokens.accept("release")) {
+      readSavepointName(SavepointCommand.Kind.RELEASE);
+      return null;
+    }
+    if (tokens.accept("rollback")) {
+      acceptNoiseWord();
+      if (!tokens.accept("to")) {
+        return "rollback";
+      }
+      readSavepointName(SavepointCommand.Kind.ROLLBACK);
+      return null;
+    }
+
+    while (tokens.is("(")) {
+      tokens.advance();
+    }
+    isRead &= tokens.isAtEnd() || tokens.is(";") || isAnyOf(QUERIES);
+    return readControl();
+  }
+
+  private void readSavepointName(SavepointCommand.Kind kind) {
+    tokens.accept("savepoint");
+    savepoints.add(new SavepointCommand(kind, tokens.name()));
+  }
+
   private String readControl() {
     if (tokens.accept("commit")) {
       return "commit";
     }
     if (tokens.accept("start")) {
       return tokens.is("transaction") ? "start transaction" : null;
-    }
-    if (tokens.accept("rollback")) {
-      acceptNoiseWord();
-      return tokens.is("to") ? null : "rollback";
     }
     return isPostgres ? readPostgresControl() : readMysqlControl();
   }
@@ -118,6 +167,23 @@ public final class SqlText {
         return;
       }
     }
-    tokens.advance();
+
+    if (tokens.accept("for")) {
+      isRead &= !tokens.is("share") && !tokens.is("key");
+    } else if (tokens.accept("lock")) { // LOCK IN SHARE MODE
+      isRead &= !tokens.is("in");
+    } else {
+      isRead = isRead && !isAnyOf(WRITING_WORDS);
+      tokens.advance();
+    }
+  }
+
+  private boolean isAnyOf(List<String> keywords) {
+    for (String keyword : keywords) {
+      if (tokens.is(keyword)) {
+        return true;
+      }
+    }
+    return false;
   }
 }

@@ -40,6 +40,16 @@ final class SqlTokens {
     return kind == Kind.QUOTED_NAME ? matches(start + 1, end - 1, name) : is(name);
   }
 
+  /** Returns the token as a name, without its quotes, and in lowercase unless the server respects its case. */
+  String name() {
+    boolean isQuoted = kind == Kind.QUOTED_NAME;
+    var name = new StringBuilder();
+    for (int index = isQuoted ? start + 1 : start; index < (isQuoted ? end - 1 : end); index++) {
+      name.append(isQuoted && isPostgres ? at(index) : Character.toLowerCase(at(index)));
+    }
+    return name.toString();
+  }
+
   /** Moves past the token if it is this keyword or symbol, and returns whether it was. */
   boolean accept(String text) {
     boolean isMatch = is(text);

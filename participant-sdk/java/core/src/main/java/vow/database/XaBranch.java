@@ -4,6 +4,8 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.List;
 import vow.VowException;
 import vow.internal.Errors;
 import vow.internal.Json;
@@ -42,12 +44,51 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
     return preparation;
   }
 
-  /** Writes the marker, prepares the branch, and releases the connection. After a failure, it must not vote. */
-  public final void prepare(String transactionId, boolean hasMessagesWithoutXid) {
-    xid = transactionId;
+  /** A read can call a function that writes or locks, so the server must agree. */
+  @Override
+  public final boolean hasOnlyRead() {
+    if (!super.hasOnlyRead()) {
+      return false;
+    }
+
+    List<String> suspects = new ArrayList<>();
+    runOrDiscard(() -> suspects.addAll(queryAll(hiddenEffectsQuery())), this::checkError);
+    return !reads.mentionAny(suspects);
+  }
+
+  /** Sets the savepoint that precedes the work of one request in a shared branch. */
+  public final void beginCall() {
+    runOrDiscard(() -> execute("savepoint vow_call"), this::savepointError);
+  }
+
+  /** Keeps the work of the request. Fails if its handler has aborted or ended the transaction. */
+  public final void endCall() {
+    // The handler's own commit would have reported a violated deferred constraint. The return keeps it deferred.
+    String check = database.isPostgres()
+        ? "savepoint vow_check; set constraints all immediate; rollback to savepoint vow_check; "
+        : "";
+    runOrDiscard(() -> execute(check + "release savepoint vow_call"), this::checkError);
+  }
+
+  /** Reverts the work of the request. */
+  public final void revertCall() {
+    runOrDiscard(() -> {
+      execute("rollback to savepoint vow_call");
+      execute("release savepoint vow_call");
+    }, this::savepointError);
+  }
+
+  /** Throws if no agent has created Vow's tables. */
+  public final void requireRegistered() {
     if (session.tableId() == 0) {
       throw notRegistered();
     }
+  }
+
+  /** Writes the marker, prepares the branch, and releases the connection. After a failure, it must not vote. */
+  public final void prepare(String transactionId, boolean hasMessagesWithoutXid) {
+    xid = transactionId;
+    requireRegistered();
 
     runOrDiscard(() -> sendPrepare(hasMessagesWithoutXid), this::prepareError);
     mayRollBackPrepared = true;
@@ -101,6 +142,9 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
 
   abstract String rollbackPreparedStatement();
 
+  /** Returns a query for the names through which a read can have an effect, with an empty one if there is an effect. */
+  abstract String hiddenEffectsQuery();
+
   /** Queries the ID of Vow's tables and the server's setting that the prepare depends on, before the branch begins. */
   abstract Database.Session readSession() throws SQLException;
 
@@ -151,5 +195,14 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
       case Connection.TRANSACTION_SERIALIZABLE -> "SERIALIZABLE";
       default -> "READ COMMITTED";
     };
+  }
+
+  /** A check fails for the same reasons as a prepare, but leaves nothing in doubt. */
+  private VowException checkError(SQLException error) {
+    return isTransient(error) ? Errors.TRANSIENT.with(database.name(), error) : prepareError(error);
+  }
+
+  private VowException savepointError(SQLException error) {
+    return (isTransient(error) ? Errors.TRANSIENT : Errors.ROLLBACK_ONLY).with(database.name(), error);
   }
 }

@@ -12,6 +12,10 @@ public record Deadline(long nanoTime) {
     return new Deadline(nanoTime + duration.toNanos());
   }
 
+  public Deadline orEarlier(Deadline other) {
+    return nanoTime - other.nanoTime <= 0 ? this : other;
+  }
+
   public boolean hasPassed() {
     return nanoTime - System.nanoTime() <= 0;
   }

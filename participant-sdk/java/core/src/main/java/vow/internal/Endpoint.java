@@ -2,10 +2,11 @@ package vow.internal;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** The HTTP address of a node. An IPv6 address keeps its brackets. */
+/** The HTTP address of a node, or of an instance of a service. An IPv6 address keeps its brackets. */
 public record Endpoint(String host, int port, boolean isHttps) {
   private static final int HTTP_PORT = 7480;
   private static final int THRIFT_PORT = 7400;
@@ -29,6 +30,19 @@ public record Endpoint(String host, int port, boolean isHttps) {
       }
     }
     return endpoints;
+  }
+
+  /** Parses the URL of an instance, which has no path. */
+  public static Optional<Endpoint> parseUrl(String url) {
+    Matcher match = ELEMENT.matcher(url);
+    if (!match.matches() || !url.matches("https?://.*")) {
+      return Optional.empty();
+    }
+
+    boolean isHttps = match.group(1).equals("https");
+    int defaultPort = isHttps ? 443 : 80;
+    int port = match.group(3) == null ? defaultPort : Integer.parseInt(match.group(3));
+    return port > 65535 ? Optional.empty() : Optional.of(new Endpoint(match.group(2), port, isHttps));
   }
 
   @Override

@@ -14,6 +14,9 @@ public final class Errors {
   public static final ErrorTemplate LOCAL_COMMIT_UNKNOWN = new ErrorTemplate("VOW-2008", "outcome_unknown", UNKNOWN, false,
         "the outcome of '{}' is unknown: its only database did not acknowledge the commit ({})",
         "do not retry; look for the changes in that database, because no coordinator knows this transaction");
+  public static final ErrorTemplate SHARED_BRANCH_UNREACHABLE = new ErrorTemplate("VOW-2109", "rolled_back", ROLLED_BACK, true,
+        "cannot reach the shared branch on {}: {}",
+        "the transaction can be retried; if this is frequent, let the service's instances reach each other, or see `vow explain VOW-2109`");
   public static final ErrorTemplate NO_COORDINATOR = new ErrorTemplate("VOW-5001", "unavailable", ROLLED_BACK, true,
         "cannot run '{}': timed out waiting for the cluster's leader ({})",
         "check that the cluster is running (`vow cluster status`) and that vow.endpoints or VOW_ENDPOINTS lists its members");
@@ -29,6 +32,12 @@ public final class Errors {
   public static final ErrorTemplate REGISTERED_SAGA = new ErrorTemplate("VOW-5004", "misuse", ROLLED_BACK, false,
         "a registered transaction cannot start a saga or perform a saga step",
         "start the saga after the commit, or use a transaction without the option `registered`");
+  public static final ErrorTemplate REGISTERED_SHARE = new ErrorTemplate("VOW-5004", "misuse", ROLLED_BACK, false,
+        "cannot use the call mode `shared` for {}: a registered transaction has no prepare phase",
+        "do the work in one call, or use the call mode `separate` if the calls use different rows");
+  public static final ErrorTemplate SHARING_UNSUPPORTED = new ErrorTemplate("VOW-5004", "misuse", ROLLED_BACK, false,
+        "cannot use the call mode `shared`: {} is of a release before 0.3.0",
+        "upgrade it; until then, do the work in one call, or use the call mode `separate` if the calls use different rows");
   public static final ErrorTemplate SEATA_NEEDS_REGISTERED = new ErrorTemplate("VOW-5004", "misuse", ROLLED_BACK, false,
         "cannot call {}: a Seata service can join only a registered transaction",
         "begin the transaction with the option `registered`, which is registered = true in this SDK");
@@ -65,6 +74,12 @@ public final class Errors {
   public static final ErrorTemplate DUPLICATE_BRANCH = new ErrorTemplate("VOW-5012", "error", ROLLED_BACK, true,
         "branch {} was finished by another request, so this duplicate is rolled back",
         "no action is needed: the work takes effect at most once");
+  public static final ErrorTemplate DUPLICATE_CALL = new ErrorTemplate("VOW-5012", "error", ROLLED_BACK, true,
+        "the shared branch on {} has already served this call, so the duplicate is not run",
+        "no action is needed: the work takes effect at most once");
+  public static final ErrorTemplate SHARED_IN_USE = new ErrorTemplate("VOW-5018", "error", ROLLED_BACK, true,
+        "the shared branch on {} is in use by another call of the same transaction",
+        "make calls that share a branch sequentially");
   public static final ErrorTemplate SERVICE_FAILED = new ErrorTemplate("VOW-5020", "service_error", ROLLED_BACK, false,
         "{} returned an error: {}{}",
         "{}");
@@ -73,10 +88,10 @@ public final class Errors {
         "any work that it did is rolled back; check that the service is running and reachable");
   public static final ErrorTemplate TRANSIENT = new ErrorTemplate("VOW-5023", "rolled_back", ROLLED_BACK, true,
         "'{}' failed with a transient error: {}",
-        "");
+        "a transaction that ends with this error can be retried; maxAttempts does that automatically");
   public static final ErrorTemplate CALL_WAITED_FOR_LOCK = new ErrorTemplate("VOW-5023", "rolled_back", ROLLED_BACK, true,
         "'{}' timed out waiting for a lock: {}",
-        "if an earlier call of this transaction wrote the same row, do both in one call; calls cannot share a branch");
+        "if an earlier call of this transaction has written the same row, use the call mode `shared`, and not `separate`");
   public static final ErrorTemplate SAGA_REQUEST_TOO_LARGE = new ErrorTemplate("VOW-5032", "misuse", ROLLED_BACK, false,
         "the saga's {} is too large: {} bytes",
         "store large data in a database and pass a key");
@@ -95,6 +110,12 @@ public final class Errors {
   public static final ErrorTemplate ACCESS_DENIED = new ErrorTemplate("VOW-5046", "misuse", ROLLED_BACK, false,
         "the coordinator denied access for '{}': {}",
         "fix the client's credentials or its grant");
+  public static final ErrorTemplate REPEATED_USE = new ErrorTemplate("VOW-5060", "misuse", ROLLED_BACK, false,
+        "cannot use {} again: the transaction has written or locked it in a branch that other calls cannot see",
+        "give the caller's transaction the call mode `shared` (calls = CallMode.SHARED in this SDK), so that its calls continue one branch, or `separate` if they use different rows");
+  public static final ErrorTemplate UNSHARED_USE = new ErrorTemplate("VOW-5060", "misuse", ROLLED_BACK, false,
+        "cannot use {} in two branches of one transaction: one has written or locked it, and they cannot be shared",
+        "a callback cannot share its caller's branch, and a service can decline to share; do the work in one place, or use the call mode `separate` if the branches use different rows");
   public static final ErrorTemplate LOCAL_ONLY = new ErrorTemplate("VOW-5061", "misuse", ROLLED_BACK, false,
         "cannot commit {} together with other work: {}",
         "{}");
@@ -132,7 +153,7 @@ public final class Errors {
         "cannot serve '{}': an earlier request of this registered transaction had the same vow-context",
         "make a Seata service forward only TX_XID, and not vow-context; disable retries in proxies and service meshes");
   public static final ErrorTemplate ROLLBACK_UNFINISHED = new ErrorTemplate("VOW-5074", "rolled_back", ROLLED_BACK, false,
-        "'{}' was not retried, because its rollback has not finished; the attempt failed with: {}",
+        "'{}' cannot be retried yet, because its rollback has not finished; the attempt failed with: {}",
         "find the unfinished branch with `vow tx show`; its writes may stay visible until Vow has rolled it back");
   public static final ErrorTemplate COMMITTED_BY_OTHER = new ErrorTemplate("VOW-5075", "outcome_unknown", UNKNOWN, false,
         "'{}' failed, but another client has committed a part of its work; the failure was: {}",

@@ -17,6 +17,7 @@ import java.util.stream.Collectors;
 /** The names and headers of the protocol. A name that has passed a parser is safe inside a string literal of SQL. */
 public final class Names {
   public static final String ROOT_PATH = "0".repeat(16);
+  public static final String SHARED_PATH = "f".repeat(16);
   public static final Pattern XID = Pattern.compile("[0-9a-v]{40}");
   public static final Pattern RESOURCE = Pattern.compile("[A-Za-z0-9._-]{1,64}");
 
@@ -31,7 +32,12 @@ public final class Names {
   public record Context(String xid, String path) {}
 
   /** One attempt at a branch, as a commit lists it. */
-  public record Preparation(String branch, long nonce) {}
+  public record Preparation(String branch, long nonce) {
+    /** Returns whether the branch is a try of TCC, whose writes are visible until it is rolled back. */
+    public boolean isTcc() {
+      return branch.startsWith("-");
+    }
+  }
 
   /** A request for a saga step. The xid and the branch identify the row that it shares with its compensation. */
   public record Step(String xid, String branch, String name, boolean isCompensation, int generation) {}
@@ -64,6 +70,10 @@ public final class Names {
 
   public static long randomNonce() {
     return 1 + RANDOM.nextLong(MAX_NONCE);
+  }
+
+  public static long randomEnlistment() {
+    return 1 + RANDOM.nextLong(Long.MAX_VALUE);
   }
 
   public static String randomHex(int digits) {

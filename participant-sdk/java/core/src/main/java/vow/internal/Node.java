@@ -12,6 +12,8 @@ import javax.net.ssl.SSLContext;
 
 /** A node of the coordinator, and the idle connections to it. */
 final class Node {
+  private static final int MAX_BODY_BYTES = 4 << 20;
+
   private final Endpoint endpoint;
   private final Supplier<SSLContext> tls;
   private final String commonHeaders;
@@ -55,7 +57,7 @@ final class Node {
 
   private HttpConnection connect(Deadline until) throws IOException {
     try {
-      return new HttpConnection(endpoint, tls == null ? null : tls.get(), until);
+      return new HttpConnection(endpoint, tls == null ? null : tls.get(), endpoint.host(), until);
     } catch (RuntimeException unreadableFiles) { // Those for TLS may be in the middle of a renewal.
       throw new IOException(unreadableFiles.getMessage(), unreadableFiles);
     }
@@ -75,7 +77,7 @@ final class Node {
   private HttpConnection.Reply exchange(HttpConnection connection, Request request, byte[] bytes, Deadline until)
       throws IOException {
     request.attemptsInDoubt++;
-    HttpConnection.Reply reply = connection.exchange(bytes, until);
+    HttpConnection.Reply reply = connection.exchange(bytes, false, MAX_BODY_BYTES, until);
     if (connection.isReusable()) {
       idle.addFirst(connection);
     }
@@ -90,7 +92,7 @@ final class Node {
   private byte[] encode(Request request, boolean mayForward) {
     byte[] body = request.body == null ? new byte[0] : Json.format(request.body);
 
-    var head = new StringBuilder(request.body == null ? "GET " : "POST ");
+    var head = new StringBuilder(request.method + " ");
     head.append(request.path).append(" HTTP/1.1\r\n").append(commonHeaders);
     if (!mayForward) {
       head.append("Vow-Member: self\r\n");

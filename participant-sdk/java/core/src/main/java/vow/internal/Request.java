@@ -5,24 +5,31 @@ import java.time.Duration;
 
 /** A request to the coordinator. It is safe to repeat unchanged. */
 public final class Request {
+  final String method;
   final String path;
-  final ObjectNode body; // null for GET
+  final ObjectNode body; // null except for POST
   final Duration wait; // for which the node may hold the request
   int attemptsInDoubt;
   String lastFailure = "no node has responded";
 
-  private Request(String path, ObjectNode body, Duration wait) {
+  private Request(String method, String path, ObjectNode body, Duration wait) {
+    this.method = method;
     this.path = path;
     this.body = body;
     this.wait = wait;
   }
 
   public static Request get(String path, Duration wait) {
-    return new Request(path, null, wait);
+    return new Request("GET", path, null, wait);
+  }
+
+  public static Request delete(String path) {
+    return new Request("DELETE", path, null, Duration.ZERO);
   }
 
   public static Request post(String path, ObjectNode body) {
-    return new Request(path, body, Duration.ofMillis(body.path("wait_finished_ms").asLong()));
+    long waitMillis = body.path("wait_finished_ms").asLong() + body.path("wait_ms").asLong();
+    return new Request("POST", path, body, Duration.ofMillis(waitMillis));
   }
 
   public static Request post(String xid, String action, ObjectNode body) {

@@ -16,7 +16,7 @@ import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.TestFactory;
 import vow.internal.Json;
 
-/** The scanner agrees with the corpus that all SDKs share. This SDK does not distinguish reads from writes. */
+/** The scanner agrees with the corpus that all SDKs share. */
 class SqlTextTest {
   private static final int MAX_READS_PER_CHARACTER = 16;
 
@@ -56,7 +56,7 @@ class SqlTextTest {
   SqlTextTest() throws IOException {}
 
   @TestFactory
-  List<DynamicTest> findsControlAndSessionLocks() {
+  List<DynamicTest> findsControlSessionLocksAndReads() {
     return forEachDialect("cases", (each, isPostgres) -> assertFindings(each, each.get("sql").asText(), isPostgres));
   }
 
@@ -72,6 +72,9 @@ class SqlTextTest {
     SqlText.Findings findings = SqlText.scan(sql, isPostgres);
     assertEquals(expected.get("control").asBoolean(), findings.control() != null, expected::toString);
     assertEquals(expected.path("session_lock").textValue(), findings.sessionLock(), expected::toString);
+    if (expected.has("read")) {
+      assertEquals(expected.get("read").asBoolean(), findings.isRead(), expected::toString);
+    }
   }
 
   private List<DynamicTest> forEachDialect(String section, BiConsumer<JsonNode, Boolean> check) {

@@ -93,7 +93,8 @@ class SentinelTest extends StackTest {
     context = application(Service.class, Unavailable.class)
         .web(WebApplicationType.SERVLET)
         .run("--server.port=0", "--spring.cloud.sentinel.enabled=true", "--feign.sentinel.enabled=true",
-            "--vow.hosts=127.0.0.1", "--vow.trusted-header=X-Token: test", "--vow.call-header=X-Token: test");
+            "--vow.separate-hosts=127.0.0.1", // The application calls itself, and writes other rows there.
+            "--vow.trusted-header=X-Token: test", "--vow.call-header=X-Token: test");
     address = URI.create("http://127.0.0.1:" + context.getEnvironment().getProperty("local.server.port"));
   }
 

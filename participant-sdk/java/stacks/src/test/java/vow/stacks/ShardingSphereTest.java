@@ -67,7 +67,7 @@ class ShardingSphereTest extends StackTest {
   @Test
   void writeAfterALostSessionCommits() {
     assumeFalse(IS_POSTGRES);
-    assertThatThrownBy(() -> vow.run(TransactionOptions.named("lost").withMaxAttempts(1), () -> {
+    assertThatThrownBy(() -> vow.run(TransactionOptions.named("lost"), () -> {
       insert(orders, "lost");
       direct(ORDERS).execute("kill " + new JdbcTemplate(orders).queryForObject("select connection_id()", Long.class));
       return null;
@@ -103,7 +103,7 @@ class ShardingSphereTest extends StackTest {
   }
 
   private static TransactionOptions brief() {
-    return TransactionOptions.named("brief").withTimeout(Duration.ofSeconds(5)).withMaxAttempts(1);
+    return TransactionOptions.named("brief").withTimeout(Duration.ofSeconds(5));
   }
 
   private void assertSessionIsUsable() {

@@ -26,7 +26,12 @@ record DeferredSynchronizations(Transaction transaction) implements Synchronizat
       "org.mybatis.spring.SqlSessionUtils$");
 
   @Override
-  public void beforeCompletion() {}
+  public void beforeCompletion() {
+    if (TransactionSynchronizationManager.isSynchronizationActive()
+        && !TransactionSynchronizationManager.getSynchronizations().stream().allMatch(this::isIndifferent)) {
+      transaction.expectListener();
+    }
+  }
 
   @Override
   public void afterCompletion(int status) {
@@ -40,7 +45,7 @@ record DeferredSynchronizations(Transaction transaction) implements Synchronizat
 
     List<TransactionSynchronization> deferred = new ArrayList<>();
     for (TransactionSynchronization synchronization : all) {
-      if (INDIFFERENT_TO_OUTCOME.stream().anyMatch(synchronization.getClass().getName()::startsWith)) {
+      if (isIndifferent(synchronization)) {
         TransactionSynchronizationManager.registerSynchronization(synchronization);
       } else {
         synchronization.suspend();
@@ -51,6 +56,10 @@ record DeferredSynchronizations(Transaction transaction) implements Synchronizat
     if (!deferred.isEmpty()) {
       transaction.afterCompletion(outcome -> complete(deferred, outcome));
     }
+  }
+
+  private boolean isIndifferent(TransactionSynchronization synchronization) {
+    return INDIFFERENT_TO_OUTCOME.stream().anyMatch(synchronization.getClass().getName()::startsWith);
   }
 
   private static void complete(List<TransactionSynchronization> deferred, Outcome outcome) {

@@ -2,6 +2,7 @@ package vow.spring;
 
 import java.lang.reflect.Method;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
 import org.springframework.aop.Advisor;
@@ -31,6 +32,7 @@ import org.springframework.transaction.interceptor.BeanFactoryTransactionAttribu
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 import org.springframework.util.function.SingletonSupplier;
+import vow.FailurePredicate;
 import vow.Vow;
 import vow.VowBuilder;
 import vow.internal.Errors;
@@ -57,19 +59,27 @@ public class VowAutoConfiguration {
   private VowTransactionManager manager;
 
   @Bean
-  Vow vow(VowProperties properties, EscapeGuard guard, BeanFactory beans) {
+  Vow vow(VowProperties properties, EscapeGuard guard, BeanFactory beans, Environment environment) {
     VowBuilder builder = Vow.builder()
         .timeout(properties.timeout())
         .coordinatorTimeout(properties.coordinatorTimeout())
         .outcomeTimeout(properties.outcomeTimeout())
         .hosts(properties.hosts())
+        .sharedHosts(properties.sharedHosts())
+        .separateHosts(properties.separateHosts())
         .seataHosts(properties.seataHosts())
+        .share(properties.share())
+        .failurePredicate(failurePredicate(beans))
         .tracer(new ObservationTracer(beans));
 
     Optional.ofNullable(properties.endpoints())
         .map(list -> String.join(",", list))
         .flatMap(VowAutoConfiguration::ifSet)
         .ifPresent(builder::endpoints);
+    ifSet(properties.service())
+        .or(() -> ifSet(environment.getProperty("spring.application.name")))
+        .ifPresent(builder::service);
+    ifSet(properties.instanceUrl()).ifPresent(builder::instanceUrl);
     ifSet(properties.token()).ifPresent(builder::token);
     ifSet(properties.caFile()).map(Path::of).ifPresent(builder::caFile);
     ifSet(properties.certFile()).map(Path::of).ifPresent(builder::certFile);
@@ -151,6 +161,15 @@ public class VowAutoConfiguration {
 
   private static Supplier<Vow> lazily(ObjectProvider<Vow> vow) {
     return SingletonSupplier.of(vow::getObject);
+  }
+
+  /**
+   * The beans may depend on a data source, and so on the client, which therefore finds them only at their first use.
+   */
+  private static FailurePredicate failurePredicate(BeanFactory beans) {
+    Supplier<List<FailurePredicate>> predicates =
+        SingletonSupplier.of(() -> beans.getBeanProvider(FailurePredicate.class).orderedStream().toList());
+    return (status, headers, body) -> predicates.get().stream().anyMatch(one -> one.isFailure(status, headers, body));
   }
 
   private static void useSslBundle(VowBuilder builder, SslBundles bundles, String name) {

@@ -19,12 +19,18 @@ import vow.internal.Errors;
  * @param exempt Names of DataSource beans whose statements may commit separately from a transaction.
  * @param schemas Schema of Vow's tables, by resource name, where the connection's search path lacks it.
  * @param hosts Services that take part in transactions, each as HOST, HOST:PORT or *.DOMAIN.
+ * @param sharedHosts Services whose calls always continue the branches of earlier calls. They take part too.
+ * @param separateHosts Services whose calls always have branches of their own, for different rows. They take part too.
  * @param seataHosts Services that use Seata's client. Only a registered transaction can call them.
  * @param trustedHeader Header that proves that a caller may send a transaction or a saga step, as "NAME: VALUE".
  * @param callHeader Header to add to each call in a transaction, as "NAME: VALUE".
  * @param allowUnused Path patterns whose handlers may succeed in a transaction without using it.
+ * @param share Whether this service keeps a branch open for later calls, if its caller asks for that.
+ * @param unsharedPaths Path patterns whose handlers decline to do that.
+ * @param service Name that the instances of this service have in common. The default is spring.application.name.
+ * @param instanceUrl Address at which the other instances reach this one. The default is that of each connection.
  * @param steps Path patterns of HTTP saga steps, by resource name. Needed only with several resources.
- * @param maxBody Largest response in a transaction, which is buffered until the vote.
+ * @param maxBody Largest response in a transaction, which is buffered until the vote, and largest forwarded request.
  * @param timeout Default time limit of each attempt at a transaction, and the time limit of a saga step.
  * @param coordinatorTimeout Time without a coordinator after which new transactions fail.
  * @param outcomeTimeout Time after its deadline for which the outcome of a transaction is queried.
@@ -42,10 +48,16 @@ public record VowProperties(
     @DefaultValue List<String> exempt,
     @DefaultValue Map<String, String> schemas,
     @DefaultValue List<String> hosts,
+    @DefaultValue List<String> sharedHosts,
+    @DefaultValue List<String> separateHosts,
     @DefaultValue List<String> seataHosts,
     String trustedHeader,
     String callHeader,
     @DefaultValue List<String> allowUnused,
+    @DefaultValue("true") boolean share,
+    @DefaultValue List<String> unsharedPaths,
+    String service,
+    String instanceUrl,
     @DefaultValue Map<String, List<String>> steps,
     @DefaultValue("16MB") DataSize maxBody,
     @DefaultValue("10s") @DurationUnit(ChronoUnit.SECONDS) Duration timeout,

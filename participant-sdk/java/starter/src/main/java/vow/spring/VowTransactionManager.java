@@ -102,10 +102,12 @@ public final class VowTransactionManager extends AbstractPlatformTransactionMana
   }
 
   @Override
-  public void flush() {
-    if (TransactionSynchronizationManager.isSynchronizationActive()) {
+  public boolean flush() {
+    boolean isActive = TransactionSynchronizationManager.isSynchronizationActive();
+    if (isActive) {
       TransactionSynchronizationUtils.triggerFlush();
     }
+    return isActive;
   }
 
   @Override

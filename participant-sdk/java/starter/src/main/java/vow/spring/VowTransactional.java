@@ -7,10 +7,10 @@ import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 import org.springframework.transaction.annotation.Isolation;
-import vow.TransactionOptions;
+import vow.CallMode;
 
 /**
- * Runs a method in a transaction across databases and services, and runs it again after a transient failure.
+ * Runs a method in a transaction across databases and services.
  *
  * <p>Any exception rolls the transaction back, even a checked one. So does an HTTP response with an error status.
  * If the thread already has a transaction, the method joins it. On a class, the annotation applies to its public
@@ -35,8 +35,14 @@ public @interface VowTransactional {
   /** {@return the time limit of each attempt in seconds, or 0 for the property vow.timeout} */
   int timeout() default 0;
 
-  /** {@return the greatest number of attempts} */
-  int maxAttempts() default TransactionOptions.DEFAULT_MAX_ATTEMPTS;
+  /**
+   * {@return the greatest number of attempts after transient failures} With several, the method must be safe to repeat:
+   * a rollback restores no objects, so load and create entities inside it.
+   */
+  int maxAttempts() default 1;
+
+  /** {@return the effect of a call that uses a database which the transaction has already written} */
+  CallMode calls() default CallMode.SINGLE;
 
   /** {@return whether services with Seata's client may join} */
   boolean registered() default false;

@@ -89,20 +89,14 @@ final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
     var key = new MethodClassKey(invocation.getMethod(), AopUtils.getTargetClass(invocation.getThis()));
     TransactionOptions options = optionsByMethod.computeIfAbsent(key, unused -> readOptions(invocation));
 
-    boolean isOutermost = vow.get().current().isEmpty();
     try {
-      return guard.deliberately(() -> vow.get().run(options, () -> proceed(invocation, isOutermost)));
+      return guard.deliberately(() -> vow.get().run(options, () -> proceed(invocation)));
     } catch (FailedResult error) {
       return error.response;
     }
   }
 
-  private Object proceed(MethodInvocation invocation, boolean isOutermost) throws Exception {
-    if (isOutermost) { // An entity keeps the changes and the ID of a failed attempt.
-      vow.get().current().orElseThrow().preventRetryIf(() -> EntitySearch.findsEntity(invocation.getArguments()),
-          "an argument refers to an entity; pass its ID or its values instead");
-    }
-
+  private Object proceed(MethodInvocation invocation) throws Exception {
     boolean hadErrorStatus = HAS_WEB && Responses.hasErrorStatus();
     Object result = null;
     try {
@@ -134,6 +128,7 @@ final class VowTransactionalAdvisor extends StaticMethodMatcherPointcutAdvisor {
     return TransactionOptions.named(annotation.value().isEmpty() ? defaultName : annotation.value())
         .withTimeout(annotation.timeout() == 0 ? null : Duration.ofSeconds(annotation.timeout()))
         .withMaxAttempts(annotation.maxAttempts())
+        .withCalls(annotation.calls())
         .withRegistered(annotation.registered())
         .withIsolation(VowTransactionManager.jdbcIsolation(annotation.isolation().value()));
   }

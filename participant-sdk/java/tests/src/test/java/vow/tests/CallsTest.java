@@ -97,6 +97,13 @@ class CallsTest extends ShopTest {
   }
 
   @Test
+  void xidThatTheApplicationHasSetIsRemoved() throws Exception {
+    var request = http.build().post().uri(uri(() -> insert("service"))).header("TX_XID", "stale");
+    methods.distributed(() -> request.retrieve().toBodilessEntity());
+    assertThat(committed()).containsExactly("service");
+  }
+
+  @Test
   void handlerMayReturnTheResponseOfItsOwnCall() throws Exception {
     URI inner = uri(() -> insertStock("inner"));
     methods.distributed(() -> post(handler(() -> http.build().post().uri(inner).retrieve().toEntity(String.class))));
@@ -127,13 +134,13 @@ class CallsTest extends ShopTest {
   void feignFallbackPreventsTheCommit() {
     URI failing = handler(() -> ResponseEntity.internalServerError().build());
     assertFails("VOW-5020", () -> {
-      insert("own");
+      insertStock("own");
       assertThat(feign.post(failing)).isEqualTo("fallback");
     });
 
     breakers.getAllCircuitBreakers().forEach(CircuitBreaker::transitionToForcedOpenState);
     assertFails("VOW-5007", () -> {
-      insert("own");
+      insertStock("own");
       assertThat(feign.post(failing)).isEqualTo("fallback");
     });
   }

@@ -118,7 +118,7 @@ class ConfigurationTest {
     Vow vow = Vow.builder().endpoints(Servers.CLUSTER.endpoints()).build();
     var jdbc = new JdbcTemplate(vow.enlist("orders", unpooled(Servers.ORDERS, "&autoReconnect=true")));
 
-    ShopTest.swallow(() -> vow.run(TransactionOptions.named("lost").withMaxAttempts(1), () -> {
+    ShopTest.swallow(() -> vow.run(TransactionOptions.named("lost"), () -> {
       ShopTest.ORDERS.execute("kill " + jdbc.queryForObject("select connection_id()", Long.class));
       ShopTest.swallow(() -> jdbc.queryForList("select sleep(60)"));
       return jdbc.update("insert into item values ('alone', 0)");

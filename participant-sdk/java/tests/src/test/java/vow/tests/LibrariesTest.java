@@ -33,7 +33,7 @@ class LibrariesTest extends ShopTest {
   @ParameterizedTest
   @EnumSource
   void commitsWithTheCaller(Library library) throws Exception {
-    methods.distributed(() -> {
+    methods.separate(() -> {
       write(library, "caller");
       insertStock("stock");
       call(() -> write(library, "service"));
@@ -47,11 +47,12 @@ class LibrariesTest extends ShopTest {
   @ParameterizedTest
   @EnumSource
   void rollsBackWithTheCaller(Library library) {
-    rollBack(() -> {
+    assertThatThrownBy(() -> methods.separate(() -> {
       write(library, "caller");
       insertStock("stock");
       call(() -> write(library, "service"));
-    });
+      throw new Declined();
+    })).isInstanceOf(Declined.class);
 
     assertThat(committed()).isEmpty();
     assertThat(committedStock()).isEmpty();

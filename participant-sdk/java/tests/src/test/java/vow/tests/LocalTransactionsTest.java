@@ -2,6 +2,7 @@ package vow.tests;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import java.net.URI;
 import java.util.ArrayList;
@@ -41,24 +42,36 @@ class LocalTransactionsTest extends ShopTest {
 
   @Test
   void secondPartyIsAtomicOnPostgresAndRejectedOnMysql() throws Exception {
-    Work.Action<Exception> work = () -> {
-      insert("own");
-      insertStock("stock");
-      call(() -> insert("service"));
-    };
-    swallow(() -> methods.plain(() -> {
-      work.run();
-      throw new Declined();
-    }));
-    assertThat(committedStock()).isEmpty();
+    for (Runnable secondParty : List.<Runnable>of(() -> insertStock("stock"), () -> call(() -> insertStock("stock")))) {
+      emptyTables();
+      Work.Action<Exception> work = () -> {
+        insert("own");
+        secondParty.run();
+      };
+      swallow(() -> methods.plain(() -> {
+        work.run();
+        throw new Declined();
+      }));
+      assertThat(committedStock()).isEmpty();
 
-    if (Servers.IS_POSTGRES) {
-      methods.plain(work);
-      assertThat(committed()).containsExactly("own", "service");
-    } else {
-      assertThatThrownBy(() -> methods.plain(work)).hasMessageContainingAll("VOW-5061", "@VowTransactional");
-      assertThat(committed()).isEmpty();
+      if (Servers.IS_POSTGRES) {
+        methods.plain(work);
+        assertThat(committed()).containsExactly("own");
+        assertThat(committedStock()).containsExactly("stock");
+      } else {
+        assertThatThrownBy(() -> methods.plain(work)).hasMessageContainingAll("VOW-5061", "@VowTransactional");
+        assertThat(committed()).isEmpty();
+      }
     }
+  }
+
+  @Test
+  void callbackCannotMissAWriteFromBeforeTheFirstCall() {
+    assumeTrue(Servers.IS_POSTGRES);
+    assertThatThrownBy(() -> methods.plain(() -> {
+      insert("own");
+      call(items::count);
+    })).hasMessageContaining("VOW-5060");
   }
 
   @Test

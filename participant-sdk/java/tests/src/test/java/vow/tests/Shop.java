@@ -25,9 +25,12 @@ import org.springframework.transaction.annotation.Isolation;
 import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.event.TransactionalEventListener;
+import org.springframework.web.bind.annotation.ExceptionHandler;
 import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RestController;
+import org.springframework.web.servlet.ModelAndView;
+import vow.CallMode;
 import vow.Work;
 import vow.spring.VowTransactional;
 
@@ -38,6 +41,13 @@ import vow.spring.VowTransactional;
 @EnableJpaRepositories(considerNestedRepositories = true)
 @SpringBootApplication(proxyBeanMethods = false)
 public class Shop {
+  /** Exception handlers turn these two into responses with the status 200. */
+  static final class Refused extends RuntimeException {
+    static final String ENVELOPE = "{\"code\": 500, \"message\": \"the balance is too low\"}";
+  }
+
+  static final class RefusedWithView extends RuntimeException {}
+
   interface Items extends JpaRepository<Item, String> {}
 
   @Mapper
@@ -68,7 +78,22 @@ public class Shop {
       body.run();
     }
 
-    @VowTransactional(timeout = 1, maxAttempts = 1)
+    @VowTransactional(calls = CallMode.SHARED)
+    public void shared(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @VowTransactional(calls = CallMode.SEPARATE)
+    public void separate(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @VowTransactional(timeout = 30, maxAttempts = 3)
+    public void repeatable(Work.Action<Exception> body) throws Exception {
+      body.run();
+    }
+
+    @VowTransactional(timeout = 1)
     public void brief(Work.Action<Exception> body) throws Exception {
       body.run();
     }
@@ -82,11 +107,6 @@ public class Shop {
     @VowTransactional
     public Object returning(Callable<Object> body) throws Exception {
       return body.call();
-    }
-
-    @VowTransactional
-    public void taking(Object argument, Work.Action<Exception> body) throws Exception {
-      body.run();
     }
 
     @VowTransactional
@@ -153,6 +173,16 @@ public class Shop {
     @PostMapping({"/handlers/{id}", "/steps/{id}"})
     Object handle(@PathVariable String id) throws Exception {
       return BY_ID.get(id).call();
+    }
+
+    @ExceptionHandler
+    String envelope(Refused error) {
+      return Refused.ENVELOPE;
+    }
+
+    @ExceptionHandler
+    ModelAndView page(RefusedWithView error) {
+      return new ModelAndView((model, request, response) -> response.getWriter().write("an error page"));
     }
   }
 

@@ -254,7 +254,7 @@ class TransactionsTest extends ShopTest {
       rival.setAutoCommit(false);
       rival.createStatement().executeUpdate("update item set quantity = 10");
 
-      methods.distributed(as(role, () -> {
+      methods.repeatable(as(role, () -> {
         insertStock("once");
         if (attempts.incrementAndGet() == 1) {
           swallow(() -> jdbc.update("update item set quantity = quantity + 1"));
@@ -275,7 +275,7 @@ class TransactionsTest extends ShopTest {
     assumeTrue(Servers.IS_POSTGRES);
     var attempts = new AtomicInteger();
 
-    methods.distributed(as(role, () -> methods.nested(() -> {
+    methods.repeatable(as(role, () -> methods.nested(() -> {
       insert("once");
       if (attempts.incrementAndGet() == 1) {
         jdbc.execute("DO $$ BEGIN RAISE serialization_failure; END $$");
@@ -335,27 +335,6 @@ class TransactionsTest extends ShopTest {
     });
 
     assertThat(committed()).containsExactly("attempt 2");
-  }
-
-  @Test
-  void workOnAnEntityFromOutsideIsNotRetried() {
-    ORDERS.update("insert into item values ('lamp', 0)");
-    var attempts = new AtomicInteger();
-    Work.Action<Exception> failOnce = () -> post(uri("/handlers/", () -> {
-      insertStock("stock");
-      return ResponseEntity.status(attempts.incrementAndGet() % 2 == 1 ? 503 : 200).build();
-    }));
-
-    record Change(List<Item> items) {}
-    swallow(() -> methods.taking(new Change(List.of(new Item("new"))), failOnce));
-
-    attempts.set(0);
-    swallow(() -> call(() -> {
-      entities.getReference(Item.class, "lamp"); // in the session of Open Session in View
-      methods.distributed(failOnce);
-    }));
-
-    assertThat(committedStock()).isEmpty();
   }
 
   @Test

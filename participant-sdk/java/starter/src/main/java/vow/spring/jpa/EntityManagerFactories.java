@@ -3,7 +3,6 @@ package vow.spring.jpa;
 import jakarta.persistence.EntityManagerFactory;
 import jakarta.transaction.TransactionManager;
 import jakarta.transaction.UserTransaction;
-import org.hibernate.engine.spi.SessionImplementor;
 import org.hibernate.engine.transaction.jta.platform.internal.AbstractJtaPlatform;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.BeanPostProcessor;
@@ -12,7 +11,6 @@ import org.springframework.orm.jpa.EntityManagerFactoryUtils;
 import org.springframework.orm.jpa.JpaTransactionManager;
 import org.springframework.orm.jpa.LocalContainerEntityManagerFactoryBean;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
-import org.springframework.util.CollectionUtils;
 import vow.JtaManager;
 import vow.Transaction;
 import vow.Vow;
@@ -58,14 +56,9 @@ record EntityManagerFactories(ConfigurableListableBeanFactory beans, DataSources
    * service, that interceptor runs inside the transaction; it leaves a session open only if it finds one.
    */
   private static void join(EntityManagerFactory factory, Transaction transaction) {
-    if (factory == null || !transaction.isJoined() && !TransactionSynchronizationManager.hasResource(factory)) {
-      return;
+    if (factory != null && (transaction.isJoined() || TransactionSynchronizationManager.hasResource(factory))) {
+      EntityManagerFactoryUtils.getTransactionalEntityManager(factory);
     }
-
-    // A rollback detaches these entities, so another attempt would change them in vain.
-    var session = EntityManagerFactoryUtils.getTransactionalEntityManager(factory).unwrap(SessionImplementor.class);
-    boolean hasEntities = !CollectionUtils.isEmpty(session.getPersistenceContextInternal().getEntityHoldersByKey());
-    transaction.preventRetryIf(() -> hasEntities, "the request has loaded entities before it; load them inside it");
   }
 
   private static final class Platform extends AbstractJtaPlatform {

@@ -8,6 +8,12 @@ import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.OutputStreamWriter;
 import java.io.PrintWriter;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Set;
 import vow.Call;
 import vow.Vow;
 import vow.VowException;
@@ -15,11 +21,15 @@ import vow.internal.Errors;
 
 /** A response that reaches the caller only after the vote, which can still replace it. */
 final class BufferedResponse extends HttpServletResponseWrapper {
+  /** A handler that passes on another service's response copies these, but only the SDK may send them. */
+  private static final Set<String> PROTOCOL_HEADERS =
+      Set.of(Call.BRANCHES_HEADER, Call.RESOURCES_HEADER, Call.FAILED_HEADER);
+
   private final Vow vow;
   private final long maxBytes;
   private final ByteArrayOutputStream body = new ByteArrayOutputStream();
+  private final Map<String, String> relayedHeaders = new HashMap<>();
   private PrintWriter writer;
-  private String relayedBranches;
 
   /** After sendError(), the container would ignore further headers. */
   private boolean isError;
@@ -35,8 +45,12 @@ final class BufferedResponse extends HttpServletResponseWrapper {
     return body.toByteArray();
   }
 
-  String relayedBranches() {
-    return relayedBranches;
+  /** Returns the value that the handler has set, or null. */
+  String handlersHeader(String name) {
+    if (isProtocolHeader(name)) {
+      return relayedHeaders.get(name.toLowerCase(Locale.ROOT));
+    }
+    return name.equalsIgnoreCase("Content-Type") ? getContentType() : getHeader(name);
   }
 
   void replace(int status, String contentType, byte[] content) {
@@ -44,6 +58,21 @@ final class BufferedResponse extends HttpServletResponseWrapper {
     setStatus(status);
     setContentType(contentType);
     body.writeBytes(content);
+  }
+
+  /** Adopts the response of another instance. Its headers replace those that the same filters have set here. */
+  void adopt(int status, List<Map.Entry<String, String>> headers, byte[] content) {
+    setStatus(status);
+    body.writeBytes(content);
+
+    Set<String> seen = new HashSet<>();
+    for (Map.Entry<String, String> header : headers) {
+      if (seen.add(header.getKey().toLowerCase(Locale.ROOT))) {
+        super.setHeader(header.getKey(), header.getValue());
+      } else {
+        super.addHeader(header.getKey(), header.getValue());
+      }
+    }
   }
 
   /** Passes the response on to the container. */
@@ -112,8 +141,8 @@ final class BufferedResponse extends HttpServletResponseWrapper {
 
   @Override
   public void setHeader(String name, String value) {
-    if (Call.BRANCHES_HEADER.equalsIgnoreCase(name)) {
-      relayedBranches = value;
+    if (isProtocolHeader(name)) {
+      relayedHeaders.put(name.toLowerCase(Locale.ROOT), value);
     } else {
       super.setHeader(name, value);
     }
@@ -121,11 +150,15 @@ final class BufferedResponse extends HttpServletResponseWrapper {
 
   @Override
   public void addHeader(String name, String value) {
-    if (Call.BRANCHES_HEADER.equalsIgnoreCase(name)) {
-      relayedBranches = relayedBranches == null ? value : relayedBranches + "," + value;
+    if (isProtocolHeader(name) && value != null) {
+      relayedHeaders.merge(name.toLowerCase(Locale.ROOT), value, (first, second) -> first + "," + second);
     } else {
       super.addHeader(name, value);
     }
+  }
+
+  private static boolean isProtocolHeader(String name) {
+    return name != null && PROTOCOL_HEADERS.contains(name.toLowerCase(Locale.ROOT));
   }
 
   private final class Output extends ServletOutputStream {

@@ -24,7 +24,6 @@ import java.util.TreeMap;
 import vow.Call;
 import vow.Transaction;
 import vow.Vow;
-import vow.VowException;
 import vow.internal.Errors;
 
 /**
@@ -95,6 +94,7 @@ public final class VowFeignCapability implements Capability {
         });
         Object result = factory.create(target, carrying).invoke(proxy, method, arguments);
 
+        transaction.afterCalls();
         if (!invocation.hasResult) {
           reportFallback(transaction, target, method);
         }
@@ -117,7 +117,7 @@ public final class VowFeignCapability implements Capability {
         return complete(call, response);
       } catch (IOException | RuntimeException error) {
         Util.ensureClosed(response);
-        throw error instanceof VowException own ? own : call.fail(error);
+        throw call.fail(error);
       }
     };
   }
@@ -213,12 +213,12 @@ public final class VowFeignCapability implements Capability {
     boolean isProblem =
         VowInterceptor.isProblem(response.status(), header(response, "Content-Type")) && response.body() != null;
     byte[] problem = isProblem ? Util.toByteArray(response.body().asInputStream()) : null;
-    call.complete(response.status(), header(response, Call.BRANCHES_HEADER), problem);
+    call.complete(response.status(), name -> header(response, name), problem);
 
     // The call has decided whether this status prevents the commit, so a fallback may handle it.
     Invocation invocation = invocations.get();
     if (invocation != null) {
-      invocation.hasResult |= response.status() >= 400;
+      invocation.hasResult |= response.status() >= 400 || header(response, Call.FAILED_HEADER) != null;
       invocation.hasResponse = true;
     }
     return isProblem ? response.toBuilder().body(problem).build() : response;
@@ -231,6 +231,7 @@ public final class VowFeignCapability implements Capability {
   private static Request withHeaders(Request request, Map<String, String> added) {
     Map<String, Collection<String>> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
     headers.putAll(request.headers());
+    headers.remove(Call.XID_HEADER);
     added.forEach((name, value) -> headers.put(name, List.of(value)));
     return Request.create(
         request.httpMethod(), request.url(), headers, request.body(), request.charset(), request.requestTemplate());

@@ -1,12 +1,8 @@
 package vow.spring.web;
 
-import jakarta.servlet.AsyncContext;
 import jakarta.servlet.FilterChain;
 import jakarta.servlet.ServletException;
-import jakarta.servlet.ServletRequest;
-import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletRequest;
-import jakarta.servlet.http.HttpServletRequestWrapper;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.util.Collections;
@@ -17,10 +13,9 @@ import org.springframework.core.Ordered;
 import org.springframework.util.AntPathMatcher;
 import org.springframework.web.filter.OncePerRequestFilter;
 import org.springframework.web.util.UrlPathHelper;
-import vow.Exchange;
+import vow.HttpExchange;
 import vow.Resource;
 import vow.Vow;
-import vow.VowException;
 import vow.internal.Errors;
 import vow.spring.VowProperties;
 
@@ -100,33 +95,17 @@ final class VowFilter extends OncePerRequestFilter implements Ordered {
     throw error instanceof ServletException servlet ? servlet : new ServletException(error);
   }
 
-  /** The request that the handler sees. Its work must end before the vote, so it cannot become asynchronous. */
-  private final class SynchronousRequest extends HttpServletRequestWrapper {
-    SynchronousRequest(HttpServletRequest request) {
-      super(request);
-    }
-
-    @Override
-    public AsyncContext startAsync() {
-      VowException error =
-          Errors.BAD_OPTIONS.with("cannot serve " + getRequestURI() + " asynchronously in a transaction",
-              "return the result itself; virtual threads make waiting cheap");
-      throw vow.current().map(transaction -> transaction.fail(error)).orElse(error);
-    }
-
-    @Override
-    public AsyncContext startAsync(ServletRequest request, ServletResponse response) {
-      return startAsync();
-    }
-  }
-
-  private final class ServletExchange implements Exchange {
+  private final class ServletExchange implements HttpExchange {
     private final HttpServletRequest request;
+    private final ReceivedRequest received;
+    private final HandlerRequest handlerRequest;
     private final BufferedResponse response;
     private final FilterChain chain;
 
     ServletExchange(HttpServletRequest request, BufferedResponse response, FilterChain chain) {
       this.request = request;
+      this.received = new ReceivedRequest(request);
+      this.handlerRequest = new HandlerRequest(request, vow);
       this.response = response;
       this.chain = chain;
     }
@@ -152,8 +131,13 @@ final class VowFilter extends OncePerRequestFilter implements Ordered {
     }
 
     @Override
+    public boolean mayShare() {
+      return !matches(properties.unsharedPaths(), request);
+    }
+
+    @Override
     public int handle() throws ServletException, IOException {
-      chain.doFilter(new SynchronousRequest(request), response);
+      chain.doFilter(handlerRequest, response);
       response.flushBuffer();
       return response.getStatus();
     }
@@ -164,8 +148,13 @@ final class VowFilter extends OncePerRequestFilter implements Ordered {
     }
 
     @Override
-    public String relayedBranches() {
-      return response.relayedBranches();
+    public String responseHeader(String name) {
+      return response.handlersHeader(name);
+    }
+
+    @Override
+    public Throwable handledException() {
+      return handlerRequest.handledException();
     }
 
     @Override
@@ -176,6 +165,41 @@ final class VowFilter extends OncePerRequestFilter implements Ordered {
     @Override
     public void replaceResponse(int status, String contentType, byte[] body) {
       response.replace(status, contentType, body);
+    }
+
+    @Override
+    public String localUrl() {
+      return received.localUrl();
+    }
+
+    @Override
+    public String method() {
+      return received.method();
+    }
+
+    @Override
+    public String target() {
+      return received.target();
+    }
+
+    @Override
+    public List<Map.Entry<String, String>> requestHeaders() {
+      return received.headers();
+    }
+
+    @Override
+    public byte[] readRequestBody() throws IOException {
+      return received.readBody(maxBodyBytes());
+    }
+
+    @Override
+    public int maxBodyBytes() {
+      return (int) Math.min(properties.maxBody().toBytes(), Integer.MAX_VALUE);
+    }
+
+    @Override
+    public void passOn(int status, List<Map.Entry<String, String>> headers, byte[] body) {
+      response.adopt(status, headers, body);
     }
   }
 }

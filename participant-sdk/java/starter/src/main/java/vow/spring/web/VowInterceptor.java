@@ -17,7 +17,6 @@ import org.springframework.web.client.RestTemplate;
 import vow.Call;
 import vow.Transaction;
 import vow.Vow;
-import vow.VowException;
 import vow.spring.EscapeGuard;
 
 /**
@@ -46,6 +45,9 @@ public final class VowInterceptor implements ClientHttpRequestInterceptor {
       return execution.execute(request, body);
     }
 
+    if (request.getHeaders().getFirst(Call.XID_HEADER) != null) {
+      request.getHeaders().put(Call.XID_HEADER, new ArrayList<>()); // Spring 6 and 7 have no remove() in common.
+    }
     call.headers().forEach(request.getHeaders()::set);
     ClientHttpResponse response = null;
     try {
@@ -55,7 +57,7 @@ public final class VowInterceptor implements ClientHttpRequestInterceptor {
       if (response != null) {
         response.close();
       }
-      throw error instanceof VowException own ? own : call.fail(error);
+      throw call.fail(error);
     }
   }
 
@@ -97,7 +99,7 @@ public final class VowInterceptor implements ClientHttpRequestInterceptor {
     byte[] problem =
         isProblem(status, headers.getFirst(HttpHeaders.CONTENT_TYPE)) ? response.getBody().readAllBytes() : null;
 
-    call.complete(status, headers.getFirst(Call.BRANCHES_HEADER), problem);
+    call.complete(status, headers::getFirst, problem);
     return problem == null ? response : new ResponseWithBody(response, new ByteArrayInputStream(problem));
   }
 
