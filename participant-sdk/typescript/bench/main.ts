@@ -30,7 +30,7 @@ const modes: Record<string, () => Promise<Operation>> = {
     enlistPostgres("typescript-west", west);
 
     return () =>
-      transaction("transfer", async () => {
+      transaction({ name: "transfer", maxAttempts: 12 }, async () => {
         await east.query(UPDATE, [-1, randomInt(ACCOUNTS)]);
         await west.query(UPDATE, [1, randomInt(ACCOUNTS)]);
       });

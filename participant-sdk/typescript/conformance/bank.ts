@@ -17,6 +17,7 @@ interface Work {
   fail?: boolean;
   status?: number;
   catch?: boolean;
+  body?: unknown;
 }
 
 interface Call {
@@ -29,12 +30,19 @@ interface Call {
   outside?: boolean;
 }
 
+/** Ends the work after a failed call that wrapFetch() returns as a response. */
+class CallFailed extends Error {}
+
 const { BANK_NAME: resource = "", BANK_DATABASE: url = "", BANK_PORT: port } = process.env;
 const POOL_SIZE = 32;
 const CONNECT_TIMEOUT_MS = 5000;
 
 vow.configure({ outcomeTimeoutMs: 4000 });
-const call = vow.wrapFetch(["127.0.0.1", "127.0.0.2"], { seataHosts: ["127.0.0.3"] });
+const call = vow.wrapFetch(["127.0.0.1"], {
+  sharedHosts: ["127.0.0.2"],
+  seataHosts: ["127.0.0.3"],
+  separateHosts: ["127.0.0.4"],
+});
 const callSeata = vow.wrapFetch([], { seataHosts: ["127.0.0.1", "127.0.0.2", "127.0.0.3"] });
 
 /** The driver's connections, by which a statement can bypass the SDK. */
@@ -105,42 +113,55 @@ async function send({ url: target, work, method = "POST", expect, seata, outside
     : (seata ? callSeata : call)(target, init));
 
   await response.arrayBuffer();
-  if (!response.ok && !expect?.includes(response.status) && outside) {
-    throw new Error(`${target} has responded with ${response.status}`);
+  const hasFailed = !response.ok || response.headers.has("vow-failed");
+  if (hasFailed && !expect?.includes(response.status)) {
+    throw new (outside ? Error : CallFailed)(`${target} has responded with ${response.status}`);
   }
 }
 
+const options: vow.ServeOptions = {
+  trusted: (request) => request.header("bank-untrusted") === undefined,
+  allowUnused: (request) => request.path === "/serve/unused",
+  isFailure: ({ json }) => json?.code === 500,
+};
+
 const app = express();
-app.use(
-  middleware({
-    trusted: (request) => request.header("bank-untrusted") === undefined,
-    allowUnused: (request) => request.path === "/serve/unused",
-  }),
-);
+app.use("/serve/unshared", middleware({ ...options, share: false }));
+app.use(middleware(options));
 app.use(express.json({ type: () => true, limit: "2mb" }));
 
 app.post("/run", async (request, response) => {
-  const { work, timeout_ms: timeoutMs, attempts: maxAttempts, registered } = request.body;
+  const { work, timeout_ms: timeoutMs, attempts: maxAttempts, calls, registered } = request.body;
   const needsXid = Object.keys(work).join() !== "xa";
   try {
-    const xid = await vow.transaction({ name: "bank", timeoutMs, maxAttempts, registered }, async (transaction) => {
-      await perform(work);
-      return needsXid ? transaction.xid() : "";
-    });
+    const xid = await vow.transaction(
+      { name: "bank", timeoutMs, maxAttempts, calls, registered },
+      async (transaction) => {
+        // The SDK has recorded the failure of the call, and reports it instead of the commit.
+        await perform(work).catch((error: unknown) =>
+          error instanceof CallFailed ? undefined : Promise.reject(error),
+        );
+        return needsXid ? transaction.xid() : "";
+      },
+    );
     response.json({ outcome: "committed", xid });
   } catch (error) {
-    const { outcome = "rolled_back", code = "", remedy = "" } = error instanceof vow.VowError ? error : {};
-    response.json({ outcome, code, remedy, message: String(error) });
+    const {
+      outcome = "rolled_back",
+      code = "",
+      remedy = "",
+      retryable = false,
+    } = error instanceof vow.VowError ? error : {};
+    response.json({ outcome, code, remedy, retryable, message: String(error) });
   }
 });
 
-app.post(["/serve", "/serve/unused"], async (request, response) => {
+app.post(["/serve", "/serve/unused", "/serve/unshared"], async (request, response) => {
   const work: Work = request.body;
   await ignoringErrorsIf(work.catch, () => perform(work));
-  response
-    .status(work.status ?? 200)
-    .location("/serve")
-    .end();
+
+  response.status(work.status ?? 200).location("/serve");
+  response.end(JSON.stringify(work.body));
 });
 
 app.post("/step", async (request, response) => {

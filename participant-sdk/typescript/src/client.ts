@@ -30,6 +30,11 @@ export interface Settings extends Credentials {
   coordinatorTimeoutMs?: number;
   /** The time after its deadline for which the outcome of a transaction is queried. The default is 30 s. */
   outcomeTimeoutMs?: number;
+  /**
+   * True if work that outlives its transaction, such as a listener or a timer, waits for the commit, and then runs without
+   * a transaction. It fails after a rollback. By default, it always fails.
+   */
+  deferLateWork?: boolean;
   tracer?: Tracer;
   /** Receives the problems that the SDK cannot throw, such as a failed callback. The default writes to the console. */
   onWarning?: (message: string, cause?: unknown) => void;
@@ -79,7 +84,7 @@ export function configure(settings: Settings): void {
 }
 
 const SETTINGS =
-  "endpoints token caFile certFile keyFile timeoutMs coordinatorTimeoutMs outcomeTimeoutMs tracer onWarning";
+  "endpoints token caFile certFile keyFile timeoutMs coordinatorTimeoutMs outcomeTimeoutMs deferLateWork tracer onWarning";
 
 /** @internal */
 export function client(): Client {
@@ -116,6 +121,7 @@ function writeToConsole(message: string, cause?: unknown): void {
   console.warn(`vow: ${message}`, cause ?? "");
 }
 
-function variable(name: string): string | undefined {
+/** @internal Returns a variable of the environment, unless it is empty. */
+export function variable(name: string): string | undefined {
   return process.env[name] || undefined;
 }

@@ -10,3 +10,4 @@ export type * from "./transaction/api.js";
 export { transaction, type TransactionOptions } from "./transaction/initiator.js";
 export { RequestServer, trustHeader } from "./transaction/serve.js";
 export type { Labels } from "./wire/names.js";
+export type { CallMode } from "./wire/uses.js";

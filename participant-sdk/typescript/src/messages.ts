@@ -7,7 +7,7 @@ import { Tables } from "./database/tables.js";
 import { VowError } from "./errors.js";
 import { traceparent } from "./tracing.js";
 import { resourceNamed } from "./transaction/resources.js";
-import { type BaseTransaction, contextTransaction } from "./transaction/transaction.js";
+import { type BaseTransaction, inContext } from "./transaction/transaction.js";
 
 const TOPIC = /^(?!\.\.?$)[A-Za-z0-9._-]{1,249}$/;
 const HEADER_NAME = /^[A-Za-z0-9._-]{1,64}$/;
@@ -124,30 +124,36 @@ function encodeHeaders(headers: Record<string, string>): string | undefined {
   return json === "{}" ? undefined : json.replace(/[^ -~]/g, escape);
 }
 
-async function withTable<T>(
-  operation: string,
+type Access<T> = (transaction: BaseTransaction, branch: Branch) => Promise<T>;
+
+function withTable<T>(operation: string, resource: string, table: string, access: Access<T>): Promise<T> {
+  return inContext(`${operation}()`, (transaction) => {
+    if (!transaction) {
+      throw errors.messageNotAllowed(operation, resource, "no transaction is active");
+    }
+    return transaction.track(`${operation}()`, () => writeTo(transaction, resource, table, access));
+  });
+}
+
+async function writeTo<T>(
+  transaction: BaseTransaction,
   resource: string,
   table: string,
-  access: (transaction: BaseTransaction, branch: Branch) => Promise<T>,
+  access: Access<T>,
 ): Promise<T> {
-  const transaction = contextTransaction();
-  if (!transaction) {
-    throw errors.messageNotAllowed(operation, resource, "no transaction is active");
-  }
+  const branch = await transaction.openBranch(resourceNamed(resource));
+  transaction.calls.requireUsable(branch);
+  branch.noteWrite();
 
-  return transaction.track(`${operation}()`, async () => {
-    const branch = transaction.branchOn(resourceNamed(resource));
-
-    // The statements run inside the savepoint of any session that is open at this moment, or opens before they end.
+  // The statements run inside the savepoint of any session that is open at this moment, or opens before they end.
+  transaction.addEffect();
+  try {
+    return await access(transaction, branch);
+  } catch (error) {
+    throw error instanceof VowError ? error : errors.messageTableFailed(table, resource, error);
+  } finally {
     transaction.addEffect();
-    try {
-      return await access(transaction, branch);
-    } catch (error) {
-      throw error instanceof VowError ? error : errors.messageTableFailed(table, resource, error);
-    } finally {
-      transaction.addEffect();
-    }
-  });
+  }
 }
 
 function requireText(subject: string, text: string, maxBytes: number): void {

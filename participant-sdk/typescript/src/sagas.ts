@@ -3,7 +3,7 @@ import { client, rejectUnknownOptions } from "./client.js";
 import type { VowError } from "./errors.js";
 import { Deadline } from "./time.js";
 import { traceparent } from "./tracing.js";
-import { contextTransaction } from "./transaction/transaction.js";
+import { type BaseTransaction, inContext } from "./transaction/transaction.js";
 import { formatLabels, type Labels, randomHex } from "./wire/names.js";
 import type { Response } from "./wire/response.js";
 import { Request } from "./wire/transport.js";
@@ -49,20 +49,25 @@ export type SignalResult = "accepted" | "duplicate" | "timed_out" | "saga_finish
  * });
  * ```
  */
-export async function startSaga(saga: object | string, options: SagaOptions = {}): Promise<string> {
-  const transaction = contextTransaction();
-  if (transaction) {
-    return transaction.track("startSaga()", () => {
-      if (options.key !== undefined) {
-        throw errors.badOptions(
-          "a saga that starts with a transaction cannot have a key",
-          "remove the key; the saga starts exactly once with the commit",
-        );
-      }
-      return transaction.addSaga(encodeStart(saga, options));
-    });
-  }
+export function startSaga(saga: object | string, options: SagaOptions = {}): Promise<string> {
+  return inContext("startSaga()", (transaction) =>
+    transaction ? startWithCommit(transaction, saga, options) : startAlone(saga, options),
+  );
+}
 
+function startWithCommit(transaction: BaseTransaction, saga: object | string, options: SagaOptions): Promise<string> {
+  return transaction.track("startSaga()", () => {
+    if (options.key !== undefined) {
+      throw errors.badOptions(
+        "a saga that starts with a transaction cannot have a key",
+        "remove the key; the saga starts exactly once with the commit",
+      );
+    }
+    return transaction.addSaga(encodeStart(saga, options));
+  });
+}
+
+async function startAlone(saga: object | string, options: SagaOptions): Promise<string> {
   // Without a key, a repeated request would start a second saga.
   const key = options.key ?? randomHex(32);
   const fields = { key, generated_key: options.key === undefined, traceparent: traceparent() };
@@ -93,7 +98,7 @@ export async function signalSaga(
   signal: string,
   body: unknown = null,
 ): Promise<SignalResult> {
-  rejectInTransaction("signal");
+  await rejectInTransaction("signal");
 
   const fields = copyAsJson("signal", { body });
   const request =
@@ -129,7 +134,7 @@ export async function signalSaga(
  * ```
  */
 export async function waitForSaga(id: string, timeoutMs: number): Promise<SagaStatus> {
-  rejectInTransaction("wait for");
+  await rejectInTransaction("wait for");
 
   const until = Deadline.after(timeoutMs || 0);
   while (true) {
@@ -168,11 +173,14 @@ function copyAsJson(subject: string, fields: object): object {
   return JSON.parse(json) as object;
 }
 
-function rejectInTransaction(action: string): void {
-  const transaction = contextTransaction();
-  if (transaction) {
-    throw transaction.fail(errors.badOptions(`cannot ${action} a saga inside a transaction`, "do so after the commit"));
-  }
+function rejectInTransaction(action: string): Promise<void> {
+  return inContext("a saga", (transaction) => {
+    if (transaction) {
+      throw transaction.fail(
+        errors.badOptions(`cannot ${action} a saga inside a transaction`, "do so after the commit"),
+      );
+    }
+  });
 }
 
 function failure(response: Response): VowError {

@@ -23,7 +23,7 @@ export function currentTransaction(): Transaction | undefined {
 }
 
 /**
- * Runs the function outside the current transaction. Its effects stay after a rollback, and repeat in each attempt.
+ * Runs the function outside the current transaction. Its effects stay after a rollback.
  *
  * @example
  * ```ts

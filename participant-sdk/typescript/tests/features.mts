@@ -102,11 +102,11 @@ describe("transactions", () => {
     assert.equal(await vow.waitForOutcome(xid, 5000), "committed");
   });
 
-  test("a local setting ends with the library's transaction, and NOWAIT is not retried", async () => {
+  test("a local setting ends with the library's transaction, and NOWAIT is left to the application", async () => {
     await orders.insert("a");
     const lock = "select * from item for update nowait";
 
-    await transaction({ name: "test", maxAttempts: 1 }, async () => {
+    await transaction("test", async () => {
       const connection = await orders.pool.connect();
       void connection.query("begin");
       void connection.query("select set_config($1, $2, true)", ["app.tenant", "east"]);
@@ -125,7 +125,7 @@ describe("transactions", () => {
         await inner.query("rollback");
       };
       await orders.query(lock);
-      await vow.withoutTransaction(() => transaction({ name: "other", maxAttempts: 1 }, contend));
+      await vow.withoutTransaction(() => transaction("other", contend));
     });
   });
 

@@ -1,5 +1,6 @@
 // Starts the cluster for all tests. Each file imports this one, so none defines a test before the hooks exist.
 import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -8,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import mysql from "mysql2/promise";
 import pg from "pg";
-import { configure, trustHeader, VowError, withoutTransaction, wrapFetch } from "vow-sdk";
+import { configure, transaction, trustHeader, VowError, withoutTransaction, wrapFetch } from "vow-sdk";
 import { enlistMysql } from "vow-sdk/mysql2";
 import { enlistPostgres } from "vow-sdk/pg";
 import { startCluster } from "vow-sdk/testing";
@@ -143,6 +144,38 @@ export async function listen(test: TestContext, handler: RequestListener): Promi
 
   await once(server, "listening");
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+/** Plays another instance of a service on `stock`, which has the shared branch of a transaction. It responds with 202. */
+export async function otherInstance(test: TestContext) {
+  const received: { target?: string; body: string; isMarked: boolean }[] = [];
+  const address = await listen(test, async (request, response) => {
+    const body = Buffer.concat(await request.toArray()).toString();
+    received.push({ target: request.url, body, isMarked: request.headers["vow-forwarded"] === "1" });
+    response.writeHead(202, { "vow-branches": "1", "set-cookie": ["a=1", "b=2"] }).end("forwarded");
+  });
+
+  // The service uses this key, unless an earlier test has made it create one.
+  const row = `'${"0".repeat(40)}', 'key', 1, 'id', '${"a".repeat(64)}', 'permanent', 0, 0`;
+  await stock.inspect(
+    `insert ignore into vow_branch (xid, branch, nonce, kind, action, state, created_at, deadline) values (${row})`,
+  );
+  const [key] = await stock.inspect("select action from vow_branch where branch = 'key'");
+
+  /** Returns the headers of a second shared call to the service at this URL. */
+  const headersFor = async (url: string) => {
+    const xid = await transaction("test", (current) => current.xid());
+    const processId = "0".repeat(16);
+    const signed = [xid, new URL(url).host, stock.resource, processId, address].join("\n");
+    const signature = createHmac("sha256", String(key!.action)).update(signed).digest("hex").slice(0, 32);
+    return {
+      "x-service-token": "secret",
+      "vow-context": `1.${xid}.${"1".repeat(16)}`,
+      "vow-calls": "shared",
+      "vow-resources": `1,${stock.resource}=s:${processId}:${signature}:${address}`,
+    };
+  };
+  return { received, headersFor };
 }
 
 /** Returns a function that resolves once it has been called this many times. */

@@ -10,7 +10,7 @@ import { pipeline } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Body, Controller, HttpException, Module, Post } from "@nestjs/common";
+import { type ArgumentsHost, Body, Catch, Controller, HttpException, Module, Post } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import { ExpressAdapter } from "@nestjs/platform-express";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
@@ -22,13 +22,15 @@ import {
   afterCommit,
   currentTransaction,
   type IncomingRequest,
+  type OutgoingResponse,
   transaction,
   withoutTransaction,
   wrapFetch,
 } from "vow-sdk";
 import { middleware } from "vow-sdk/express";
 import { vowPlugin } from "vow-sdk/fastify";
-import { VowTransactional } from "vow-sdk/nestjs";
+import { middleware as honoMiddleware } from "vow-sdk/hono";
+import { middleware as nestMiddleware, VowTransactional } from "vow-sdk/nestjs";
 import { wrapHandler } from "vow-sdk/web";
 
 import {
@@ -40,6 +42,7 @@ import {
   ignore,
   listen,
   orders,
+  otherInstance,
   rejectsWith,
   stock,
   trusted,
@@ -50,6 +53,8 @@ interface Order {
   name?: string;
   status?: number;
   throws?: boolean;
+  /** The handler throws an error that the application turns into a 200. */
+  declines?: boolean;
   floats?: boolean;
   notifies?: boolean;
   responseBytes?: number;
@@ -63,10 +68,14 @@ const options = {
   stepResource: () => stock.resource,
 };
 
+class Declined extends Error {}
+
+const ENVELOPE = { code: 500, message: "sold out" };
+
 const notifications: unknown[] = [];
 
 /** The service's only handler. */
-async function reserve({ name, status = 201, throws, floats, notifies, responseBytes = 1 }: Order) {
+async function reserve({ name, status = 201, throws, declines, floats, notifies, responseBytes = 1 }: Order) {
   if (name) {
     await stock.insert(name);
   }
@@ -75,6 +84,9 @@ async function reserve({ name, status = 201, throws, floats, notifies, responseB
   }
   if (notifies) {
     afterCommit(async () => notifications.push([currentTransaction(), await stock.names()]));
+  }
+  if (declines) {
+    throw new Declined();
   }
   return throws ? fail() : { status, body: { text: "x".repeat(responseBytes) } };
 }
@@ -92,6 +104,13 @@ async function started(server: Server): Promise<Service> {
 }
 
 async function nest(adapter: ExpressAdapter | FastifyAdapter): Promise<Service> {
+  @Catch(Declined)
+  class Filter {
+    catch(_error: Declined, host: ArgumentsHost) {
+      adapter.reply(host.switchToHttp().getResponse(), ENVELOPE, 200);
+    }
+  }
+
   @Controller()
   class Reservations {
     @Post("reserve")
@@ -105,10 +124,14 @@ async function nest(adapter: ExpressAdapter | FastifyAdapter): Promise<Service> 
   class Application {}
 
   const app = await NestFactory.create(Application, adapter as ExpressAdapter, { logger: false });
-  app.use(middleware(options));
+  app.use(nestMiddleware(options));
+  app.useGlobalFilters(new Filter());
   await app.listen(0, "127.0.0.1");
   return { url: `${await app.getUrl()}/reserve`, server: app.getHttpServer() };
 }
+
+const sendEnvelope: express.ErrorRequestHandler = (error, _request, response, next) =>
+  error instanceof Declined ? response.json(ENVELOPE) : next(error);
 
 const frameworks: Record<string, () => Promise<Service>> = {
   express: () => {
@@ -117,12 +140,14 @@ const frameworks: Record<string, () => Promise<Service>> = {
       const { status, body } = await reserve(request.body);
       response.status(status).json(body);
     });
+    app.use(sendEnvelope);
     return started(createServer(app));
   },
 
   fastify: async () => {
     const app = Fastify();
     await app.register(vowPlugin, options);
+    app.setErrorHandler((error, _request, reply) => reply.send(error instanceof Declined ? ENVELOPE : error));
     app.post<{ Body: Order }>("/reserve", async (request, reply) => {
       const { status, body } = await reserve(request.body);
       reply.code(status).send(body);
@@ -135,13 +160,26 @@ const frameworks: Record<string, () => Promise<Service>> = {
   "NestJS on Fastify": () => nest(new FastifyAdapter()),
 
   hono: async () => {
-    const app = new Hono().onError((_error, context) => context.text("failed", 500));
+    const app = new Hono().use(honoMiddleware(options));
+    app.onError((error, context) => (error instanceof Declined ? context.json(ENVELOPE) : context.text("failed", 500)));
     app.post("/reserve", async (context) => {
       const { status, body } = await reserve(await context.req.json());
       return context.json(body, status as 200);
     });
 
-    const handler = wrapHandler(options, app.fetch);
+    return { url: "http://127.0.0.1/reserve", fetch: async (input, init) => app.fetch(new Request(input, init)) };
+  },
+
+  "a plain web handler": async () => {
+    const isFailure = ({ json }: OutgoingResponse) => json?.code === 500;
+    const handler = wrapHandler({ ...options, isFailure }, async (request) => {
+      try {
+        const { status, body } = await reserve((await request.json()) as Order);
+        return Response.json(body, { status });
+      } catch (error) {
+        return error instanceof Declined ? Response.json(ENVELOPE) : new Response(null, { status: 500 });
+      }
+    });
     return { url: "http://127.0.0.1/reserve", fetch: (input, init) => handler(new Request(input, init)) };
   },
 };
@@ -213,6 +251,30 @@ function defineCases(start: () => Promise<Service>): void {
     assert.deepEqual([await orders.names(), await stock.names()], [["a"], []]);
   });
 
+  test("fails if its error handler responds with 200, and keeps that response", async () => {
+    const work = (expect: number[]) => async () => {
+      await orders.insert("a");
+      const response = await send({ name: "b", declines: true }, { expect });
+      assert.deepEqual([response.status, await response.json()], [200, ENVELOPE]);
+    };
+
+    await rejectsWith(5020, /sold out.*expect: \[200\]/, transaction("test", work([])));
+    await transaction("test", work([200]));
+    assert.deepEqual([await orders.names(), await stock.names()], [["a"], []]);
+  });
+
+  test("forwards a shared call to the instance that has its branch", async (context) => {
+    const holder = await otherInstance(context);
+    const init = { method: "POST", headers: await holder.headersFor(service.url), body: '{"name": "a"}' };
+    const response = await (service.fetch ?? fetch)(`${service.url}?at=once`, init);
+
+    assert.deepEqual(holder.received, [{ target: "/reserve?at=once", body: init.body, isMarked: true }]);
+    assert.deepEqual(
+      [response.status, response.headers.get("vow-branches"), response.headers.getSetCookie(), await response.text()],
+      [202, "1", ["a=1", "b=2"], "forwarded"],
+    );
+  });
+
   test("replaces a success that cannot commit", async () => {
     await rejectsWith(
       5020,
@@ -266,6 +328,7 @@ function defineCases(start: () => Promise<Service>): void {
         },
       });
 
+    assert.equal((await step("first", { name: "z", declines: true })).status, 500);
     for (const name of ["a", "b"]) {
       const response = await step("first", { name });
       assert.deepEqual([response.status, await response.json()], [201, { text: "x" }]);
@@ -355,15 +418,16 @@ describe("the response in Express", () => {
     assert.deepEqual(await stock.names(), []);
   });
 
-  test("reports a transient failure after the transaction has read the body", async (context) => {
-    let attempts = 0;
-    const transient = "do $$ begin raise serialization_failure; end $$";
-    const app = newApp().post("/", (request) =>
-      transaction("test", () => (attempts++, request.toArray()).then(() => orders.query(transient))),
-    );
+  test("is a failure after next(error), also in a nested router, and is never compressed", async (context) => {
+    const router = express.Router().post("/", (request, _response, next) => {
+      assert.equal(request.header("accept-encoding"), undefined);
+      void stock.insert("a").then(() => next(new Declined()));
+    });
 
-    const response = await fetch(await listen(context, app), { method: "POST", body: "a" });
-    assert.deepEqual([response.status, attempts], [500, 1]);
+    const url = await listen(context, newApp().use(router.use(sendEnvelope)));
+    const work = () => call(url, { method: "POST" });
+    await rejectsWith(5020, /sold out/, transaction("test", work));
+    assert.deepEqual(await stock.names(), []);
   });
 
   test("is sent once", async (context) => {
@@ -411,24 +475,24 @@ describe("the response in Express", () => {
 
     const url = await listen(context, app);
     const work = () => call(url, { method: "POST", signal: abort.signal });
-    await rejectsWith(5021, /aborted/, transaction({ name: "test", maxAttempts: 1, timeoutMs: 60_000 }, work));
-    await transaction({ name: "test", maxAttempts: 1 }, () => stock.insert("a"));
+    await rejectsWith(5021, /aborted/, transaction({ name: "test", timeoutMs: 60_000 }, work));
+    await transaction("test", () => stock.insert("a"));
   });
 });
 
 test("a transaction around Hono's next() rolls back when the handler throws", async () => {
-  const app = new Hono().onError((_error, context) => context.text("failed", 500));
+  const app = new Hono().onError((_error, context) => context.json(ENVELOPE));
   app.use((_context, next) => transaction("test", next));
   app.post("/", () => stock.insert("a").then(fail));
 
-  assert.deepEqual([(await app.request("/", { method: "POST" })).status, await stock.names()], [500, []]);
+  assert.deepEqual([(await app.request("/", { method: "POST" })).status, await stock.names()], [200, []]);
 });
 
 test("@VowTransactional keeps a route's metadata and its receiver", async () => {
   class Orders {
     readonly name = "a";
 
-    @VowTransactional({ maxAttempts: 1 })
+    @VowTransactional()
     @Post("orders")
     async place(succeeds: boolean) {
       await orders.insert(this.name);

@@ -256,7 +256,7 @@ function defineCases(open: Library, database: Database): void {
         .then(ignore, ignore);
     };
 
-    await rejectsWith(5005, /was not awaited|already committing/, transaction("test", work));
+    await rejectsWith(5005, /was not awaited|outlived/, transaction("test", work));
     await floating;
     assert.deepEqual(await database.names(), []);
   });

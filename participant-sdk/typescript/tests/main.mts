@@ -1,7 +1,10 @@
 // Runs all tests in one process, because they share a cluster and two databases. README.md describes the variables.
+import "./batches.mjs";
+import "./calls.mjs";
 import "./examples.mjs";
 import "./features.mjs";
 import "./frameworks.mjs";
+import "./late.mjs";
 import "./libraries.mjs";
 import "./mistakes.mjs";
 import "./process.mjs";

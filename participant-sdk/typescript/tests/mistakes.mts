@@ -68,7 +68,7 @@ for (const database of databases) {
         await withoutTransaction(() => isRejected(5068, /began before/, () => connection.query("select 1")));
         return connection;
       });
-      await rejectsWith(5005, /finished/, kept.query("insert into item values ('b', 1)"));
+      await rejectsWith(5005, /outlived/, kept.query("insert into item values ('b', 1)"));
     });
 
     test("a pool that is not enlisted, unless it is exempt", async (context) => {
@@ -90,7 +90,7 @@ for (const database of databases) {
       const { late } = await transaction("test", () => ({ late: finished().then(() => database.insert("a")) }));
 
       await finished();
-      await rejectsWith(5005, /finished/, late);
+      await rejectsWith(5005, /outlived/, late);
       assert.deepEqual(await database.names(), []);
     });
 
@@ -126,13 +126,13 @@ for (const database of databases) {
       );
     });
 
-    test("a swallowed lock timeout is retried", async () => {
+    test("a swallowed lock timeout can be retried", async () => {
       const [locked, retried] = [barrier(2), barrier(2)];
       const holder = transaction("holder", () => database.insert("a").then(locked).then(retried).then(fail));
       await locked();
 
       let attempts = 0;
-      const waiter = transaction("test", async () => {
+      const waiter = transaction({ name: "test", maxAttempts: 2 }, async () => {
         await (++attempts === 2 && retried());
         await database.insert("b");
         await database.insert("a").catch(ignore);
@@ -145,8 +145,8 @@ for (const database of databases) {
       const slow = database.type === "postgres" ? "select pg_sleep(60)" : "select benchmark(1e10, sha2('a', 256))";
       const work = () => database.insert("a").then(() => database.query(slow));
 
-      await rejectsWith(5006, /timeoutMs/, transaction({ name: "test", timeoutMs: 500, maxAttempts: 1 }, work));
-      await transaction({ name: "test", maxAttempts: 1 }, () => database.insert("a"));
+      await rejectsWith(5006, /timeoutMs/, transaction({ name: "test", timeoutMs: 500 }, work));
+      await transaction("test", () => database.insert("a"));
     });
 
     test("a write outside any transaction commits, however the connection's last transaction has ended", async (context) => {
@@ -164,9 +164,7 @@ for (const database of databases) {
         rollback: () => query("select 1").then(fail),
       };
       for (const [name, work] of Object.entries(endings)) {
-        await transaction({ name, timeoutMs: name === "deadline" ? 500 : undefined, maxAttempts: 1 }, work).catch(
-          ignore,
-        );
+        await transaction({ name, timeoutMs: name === "deadline" ? 500 : undefined }, work).catch(ignore);
         await query(`insert into item values ('${name}', 1)`);
         assert.equal((await database.names()).at(-1), name);
       }
@@ -204,7 +202,7 @@ for (const database of databases) {
     test("nested transactions that lock no rows may wait for each other", async () => {
       const both = barrier(2);
       const insert = (name: string) => transaction(name, () => database.insert(name).then(both));
-      await transaction({ name: "test", maxAttempts: 1 }, () => Promise.all([insert("a"), insert("b")]));
+      await transaction("test", () => Promise.all([insert("a"), insert("b")]));
     });
 
     test("a resource that no agent serves", async (context) => {
@@ -260,7 +258,7 @@ describe("other mistakes", () => {
   test("a function that is stuck ends after the deadline, and is not retried", async () => {
     let attempts = 0;
     const work = () => new Promise(() => attempts++);
-    await rejectsWith(5006, /deadline/, transaction({ name: "test", timeoutMs: 100 }, work));
+    await rejectsWith(5006, /deadline/, transaction({ name: "test", timeoutMs: 100, maxAttempts: 2 }, work));
     assert.equal(attempts, 1);
   });
 
@@ -360,7 +358,7 @@ describe("other mistakes", () => {
     await rejectsWith(
       5006,
       /deadline/,
-      transaction({ name: "test", timeoutMs: 300, maxAttempts: 1 }, () => call(url)),
+      transaction({ name: "test", timeoutMs: 300 }, () => call(url)),
     );
   });
 

@@ -31,6 +31,18 @@ describe("a script", () => {
     assert.deepEqual([output, await orders.names(), await stock.names()], ["false", ["a"], ["a"]]);
   });
 
+  test("exits by itself after it has shared a branch", async () => {
+    const output = await run(`
+      const serve = require("vow-sdk/web").wrapHandler({ trusted: () => true }, () => insert(orders, "a").then(() => new Response()));
+      const call = require("vow-sdk").wrapFetch(["service"], { fetch: (url, init) => serve(new Request(url, init)) });
+      await transaction({ name: "test", calls: "shared" }, () => call("http://service/"));
+
+      const committed = performance.now();
+      process.on("exit", () => console.log(performance.now() - committed < 8000)); // An idle session lasts for 10 s.
+    `);
+    assert.deepEqual([output, await orders.names()], ["true", ["a"]]);
+  });
+
   test("needs no coordinator for plain statements, or for one PostgreSQL database", async () => {
     const output = await run(`
       configure({ endpoints: "127.0.0.1:1", coordinatorTimeoutMs: 200 });

@@ -15,11 +15,17 @@ import { errors } from "../catalog.js";
 import { outside } from "../context.js";
 import { VowError } from "../errors.js";
 import { type Deadline, ignore, Queue, settlesWithin } from "../time.js";
-import { clusterOf, deadlineOf, newPreparation, type Preparation, preparedName } from "../wire/names.js";
-import { isStricter, type Isolation } from "./statements.js";
+import { clusterOf, deadlineOf, newPreparation, type Preparation, preparedName, SHARED_PATH } from "../wire/names.js";
+import { isStricter, type Isolation, wordsOf } from "./statements.js";
 import type { Dialect } from "./tokens.js";
 
 export const LOCK_TIMEOUT_MS = 2000;
+/** The xid of the rows in vow_branch that belong to no transaction. */
+export const NO_XID = "0".repeat(40);
+
+const SET_CALL_SAVEPOINT = "savepoint vow_call";
+const RETURN_TO_CALL_SAVEPOINT = "rollback to savepoint vow_call";
+const RELEASE_CALL_SAVEPOINT = "release savepoint vow_call";
 
 /** The result of one of the SDK's own statements. */
 export interface Result {
@@ -57,13 +63,14 @@ export interface Database {
 
 /** The transaction of a branch. */
 export interface Owner {
-  readonly path: string;
+  /** The path that names the branch. */
+  readonly branchPath: string;
   readonly deadline: Deadline;
 
   /** Returns the xid for a database that needs it at the begin. A saga step has none. */
   xidForBegin(): Promise<string | undefined>;
   /** Receives a transient error of one of the application's statements. */
-  onTransientError(error: unknown, isLockTimeout: boolean): void;
+  onTransientError(branch: Branch, error: unknown, isLockTimeout: boolean): void;
   /** Learns that the server rejects all statements, until a return to a savepoint. */
   onAborted(branch: Branch, error: VowError): void;
 }
@@ -100,6 +107,9 @@ export abstract class Branch {
 
   #state: State = "unused";
   #isUsed = false;
+  #isContinued = false;
+  /** The words of the application's statements, as long as all of those have looked like reads. */
+  #wordsOfReads: Set<string> | undefined = new Set();
   #connection: Connection | undefined;
   readonly #queue = new Queue();
 
@@ -111,14 +121,24 @@ export abstract class Branch {
 
   constructor(
     readonly database: Database,
-    protected readonly owner: Owner,
+    protected owner: Owner,
   ) {
-    this.preparation = newPreparation(owner.path, database.name);
+    this.preparation = newPreparation(owner.branchPath, database.name);
   }
 
   /** Whether any statement has been submitted. */
   get isUsed(): boolean {
     return this.#isUsed;
+  }
+
+  /** Whether the branch has the work of an earlier request. */
+  get isContinued(): boolean {
+    return this.#isContinued;
+  }
+
+  /** Whether the SDK has seen anything but reads. */
+  get mayHaveWritten(): boolean {
+    return this.#wordsOfReads === undefined;
   }
 
   /** Whether the coordinator may count this branch's vote. */
@@ -143,6 +163,50 @@ export abstract class Branch {
     if (!this.#isUsed && !isStricter(current, level)) {
       this.isolation = level;
     }
+  }
+
+  /** Notes the text of a statement that looks like a read. */
+  noteRead(sql: string): void {
+    const words = this.#wordsOfReads;
+    if (words) {
+      wordsOf(sql).forEach((word) => words.add(word));
+    }
+  }
+
+  noteWrite(): void {
+    this.#wordsOfReads = undefined;
+  }
+
+  /** Returns true only if a rollback would lose no write, lock, notification or snapshot. It queries the server. */
+  async hasOnlyRead(): Promise<boolean> {
+    const words = this.#wordsOfReads;
+    if (!words || isStricter(this.isolation ?? "read committed", "read committed")) {
+      return false;
+    }
+
+    const { rows } = await this.#executeOwn(this.hiddenEffectsQuery());
+    return !rows.some(([name]) => wordsOf(name ?? "").every((word) => words.has(word)));
+  }
+
+  /** Passes a shared branch on to a further request, whose work follows a savepoint. */
+  async continueFor(owner: Owner): Promise<void> {
+    this.owner = owner;
+    this.#isContinued = true;
+    this.noteWrite();
+    await this.#executeOwn(SET_CALL_SAVEPOINT);
+  }
+
+  /** Ends a request's work in a shared branch. Throws for a mistake that would otherwise fail only the later prepare. */
+  async keepCall(): Promise<void> {
+    await this.#executeOwn(...this.checkStatements(), RELEASE_CALL_SAVEPOINT);
+    if (this.facts.tableId === 0) {
+      throw this.notRegistered();
+    }
+  }
+
+  /** Reverts a request's work in a shared branch, and keeps that of the earlier ones. */
+  async revertCall(): Promise<void> {
+    await this.#executeOwn(RETURN_TO_CALL_SAVEPOINT, RELEASE_CALL_SAVEPOINT);
   }
 
   /** Runs a statement of the application. The first one begins the branch. Throws the driver's error. */
@@ -256,6 +320,10 @@ export abstract class Branch {
   protected abstract readFacts(connection: Connection): Promise<Facts>;
   protected abstract beginStatements(): string[];
   protected abstract prepareStatements(): string[];
+  /** Returns the statements that check the deferred constraints, and leave them deferred. */
+  protected abstract checkStatements(): string[];
+  /** Returns the query for the names through which a read can have an effect. The empty one shows that it has had one. */
+  protected abstract hiddenEffectsQuery(): string;
   protected abstract commitStatements(): string[];
   protected abstract sendRollback(connection: Connection): Promise<unknown>;
   protected abstract rollbackPreparedStatement(): string;
@@ -277,7 +345,7 @@ export abstract class Branch {
 
   protected async readTableId(connection: Connection): Promise<number> {
     const { rows } = await connection.execute(
-      `select nonce from ${this.database.prefix}vow_branch where xid = '${"0".repeat(40)}' and branch = 'id' limit 1`,
+      `select nonce from ${this.database.prefix}vow_branch where xid = '${NO_XID}' and branch = 'id' limit 1`,
     );
     return Number(rows[0]?.[0] ?? 0);
   }
@@ -295,6 +363,21 @@ export abstract class Branch {
     return errors.resourceNotRegistered(this.preparedName, this.database.name, this.xid ? clusterOf(this.xid) : "");
   }
 
+  /** Runs statements of the SDK in the active branch. Their failure is reported like that of the prepare. */
+  #executeOwn(...statements: string[]): Promise<Result> {
+    return this.#queue.run(async () => {
+      this.#require("active", "continue");
+      try {
+        return await this.#await(() => this.#connection!.execute(...statements));
+      } catch (error) {
+        const isLost = this.isInDoubt(error);
+        this.#failure ??= isLost ? errors.transient(this.database.name, error) : this.prepareError(error);
+        this.#discard();
+        throw this.#failure;
+      }
+    });
+  }
+
   async #begin(): Promise<Connection> {
     this.#require("unused", "begin");
     try {
@@ -303,13 +386,22 @@ export abstract class Branch {
         this.xid = await this.owner.xidForBegin();
       }
 
-      const connection = await this.#await(() => this.#connect());
+      const isShared = this.owner.branchPath === SHARED_PATH;
+      const connecting = this.#await(() => this.#connect());
+
+      // A shared branch keeps its connection until the commit, so two transactions can wait for each other's pools.
+      if (isShared && !(await settlesWithin(LOCK_TIMEOUT_MS, connecting))) {
+        const cause = `the pool has had no free connection for ${LOCK_TIMEOUT_MS} ms; each shared branch keeps one until its commit`;
+        throw errors.transient(this.database.name, cause);
+      }
+
+      const connection = await connecting;
       this.facts = factsByConnection.get(connection.native) ?? (await this.#await(() => this.readFacts(connection)));
       if (this.facts.tableId !== 0) {
         factsByConnection.set(connection.native, this.facts); // Without an ID, read again: an agent may create it.
       }
 
-      await this.#await(() => connection.execute(...this.beginStatements()));
+      await this.#await(() => connection.execute(...this.beginStatements(), ...(isShared ? [SET_CALL_SAVEPOINT] : [])));
       return connection;
     } catch (error) {
       this.#failure ??= error instanceof VowError ? error : this.beginError(error);
@@ -384,12 +476,30 @@ export abstract class Branch {
   }
 }
 
-/** Runs a statement on any connection of the pool, and ignores its result. It waits for at most the lock timeout. */
-export async function executeAside(database: Database, sql: string): Promise<void> {
-  const execute = async () => {
+/** Uses any connection of the pool, outside a branch. It waits for at most the lock timeout. */
+export async function withConnectionAside<T>(
+  database: Database,
+  use: (connection: Connection) => Promise<T>,
+): Promise<T> {
+  const run = async () => {
     const connection = await database.connect();
-    const hasResponded = await settlesWithin(LOCK_TIMEOUT_MS, connection.execute(sql));
-    return hasResponded ? connection.release() : connection.destroy();
+    const result = use(connection);
+    if (await settlesWithin(LOCK_TIMEOUT_MS, result)) {
+      connection.release();
+    } else {
+      connection.destroy();
+    }
+    return result;
   };
-  await settlesWithin(LOCK_TIMEOUT_MS, outside(execute));
+
+  const result = outside(run);
+  if (!(await settlesWithin(LOCK_TIMEOUT_MS, result))) {
+    throw new Error(`the pool or the server of ${database.name} has not responded within ${LOCK_TIMEOUT_MS} ms`);
+  }
+  return result;
+}
+
+/** Runs a statement on any connection of the pool, and ignores its result. */
+export async function executeAside(database: Database, sql: string): Promise<void> {
+  await withConnectionAside(database, (connection) => connection.execute(sql)).catch(ignore);
 }

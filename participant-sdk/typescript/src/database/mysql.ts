@@ -59,6 +59,16 @@ export class MysqlBranch extends Branch {
     return [marker, `XA END ${this.#xa}`, `XA PREPARE ${this.#xa}`];
   }
 
+  protected checkStatements(): string[] {
+    return [];
+  }
+
+  /** The server does not reveal whether a transaction has written, but a read can do so only through these objects. */
+  protected hiddenEffectsQuery(): string {
+    return `SELECT routine_name FROM information_schema.routines WHERE routine_type = 'FUNCTION' AND routine_schema <> 'sys'
+      UNION ALL SELECT table_name FROM information_schema.views WHERE table_schema <> 'sys' LIMIT 1000000`;
+  }
+
   protected commitStatements(): string[] {
     return this.xid ? [`XA END ${this.#xa}`, `XA COMMIT ${this.#xa} ONE PHASE`] : ["COMMIT AND NO CHAIN NO RELEASE"];
   }
@@ -84,7 +94,7 @@ export class MysqlBranch extends Branch {
     // An error of the driver on an intact connection, as for an invalid parameter, is the application's own.
     const isFatal = isLost || (error as { fatal?: boolean } | undefined)?.fatal;
     if ((isServerError(error) || isFatal) && mysqlError(numberOf(error)).retryable) {
-      this.owner.onTransientError(error, numberOf(error) === LOCK_WAIT_TIMEOUT);
+      this.owner.onTransientError(this, error, numberOf(error) === LOCK_WAIT_TIMEOUT);
     }
   }
 

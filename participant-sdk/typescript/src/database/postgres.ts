@@ -64,6 +64,20 @@ export class PostgresBranch extends Branch {
     ];
   }
 
+  protected checkStatements(): string[] {
+    return ["savepoint vow_check", "set constraints all immediate", "rollback to savepoint vow_check"];
+  }
+
+  protected hiddenEffectsQuery(): string {
+    return `select '' where pg_catalog.txid_current_if_assigned() is not null
+      or pg_catalog.current_setting('transaction_isolation') <> 'read committed'
+      or pg_catalog.current_setting('vow.nonce', true) is distinct from '${this.preparation.nonce}'
+      or exists (select from pg_catalog.pg_locks where pid = pg_catalog.pg_backend_pid()
+                 and (locktype = 'advisory' or locktype <> 'virtualxid' and mode <> 'AccessShareLock'))
+      union all select 'pg_notify'
+      union all select proname::text from pg_catalog.pg_proc where oid >= 16384 and prosrc ilike '%notify%'`;
+  }
+
   protected commitStatements(): string[] {
     return ["set constraints all immediate", `select ${NONCE}`, ...this.#durably("commit")];
   }
@@ -91,7 +105,7 @@ export class PostgresBranch extends Branch {
 
     const isLockTimeout = state === LOCK_NOT_AVAILABLE;
     if (TRANSIENT.test(state) && !(isLockTimeout && hasNowait(sql))) {
-      this.owner.onTransientError(error, isLockTimeout);
+      this.owner.onTransientError(this, error, isLockTimeout);
     }
   }
 

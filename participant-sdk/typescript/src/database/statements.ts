@@ -17,9 +17,12 @@ export interface Modes {
 export type Statement =
   | ({ kind: "begin" | "set_modes" } & Modes)
   | { kind: "commit" | "rollback" }
-  | { kind: "savepoint" | "rollback_to"; name: string }
+  | { kind: "savepoint" | "release" | "rollback_to"; name: string }
   /** A "call" is a query with a function that may write. A "write" changes rows, and any "other" statement may. */
   | { kind: "read" | "call" | "lock" | "write" | "set" | "other" };
+
+/** A script has the kind of its most specific statement, and lists all of them as `parts`. */
+export type Script = Statement & { parts?: Statement[] };
 
 const words = (list: string) => new Set(list.split(/\s+/));
 
@@ -48,10 +51,11 @@ const WRITES_IN_QUERIES = words("into update delete");
 const LOCK_STRENGTHS = words("update share no key");
 
 /** The kinds that a script takes from any of its statements, if none of them has a more specific one. */
-const GENERAL_KINDS = ["other", "call", "read"];
+const GENERAL_KINDS = ["other", "call", "release", "read"];
+const READING_KINDS = ["read", "call", "savepoint", "release", "rollback_to"];
 
 /** Throws if the SQL would end a branch, or relies on its immediate commit. */
-export function classify(sql: string, dialect: Dialect, resource: string): Statement {
+export function classify(sql: string, dialect: Dialect, resource: string): Script {
   const statements = splitStatements(sql, dialect);
 
   const emulated = statements.length === 1 && parsePlainControl(statements[0]!);
@@ -72,7 +76,18 @@ export function classify(sql: string, dialect: Dialect, resource: string): State
 
   const specific = classified.find(({ kind }) => !GENERAL_KINDS.includes(kind));
   const [general] = GENERAL_KINDS.flatMap((wanted) => classified.find(({ kind }) => kind === wanted) ?? []);
-  return specific ?? general ?? { kind: "other" };
+  const statement = specific ?? general ?? { kind: "other" };
+  return classified.length > 1 ? { ...statement, parts: classified } : statement;
+}
+
+/** Returns whether the text shows neither a write nor a lock. A function or a view can still hide one. */
+export function looksLikeRead(script: Script): boolean {
+  return (script.parts ?? [script]).every(({ kind }) => READING_KINDS.includes(kind));
+}
+
+/** Returns the longest runs of the characters of a name, in lowercase, wherever they occur. */
+export function wordsOf(text: string): string[] {
+  return text.toLowerCase().match(/[\w$]+/g) ?? [];
 }
 
 /** Recognizes the forms of BEGIN, SET TRANSACTION, COMMIT and ROLLBACK that a session emulates. */
@@ -164,8 +179,8 @@ function setsAutocommit(tokens: Tokens): boolean {
 function classifyOne(tokens: Tokens, calls: string[]): Statement {
   const first = tokens.find((token) => token !== "(") ?? "";
 
-  if (first === "savepoint" || first === "rollback") {
-    return { kind: first === "savepoint" ? first : "rollback_to", name: unquote(tokens.at(-1)!) };
+  if (first === "savepoint" || first === "release" || first === "rollback") {
+    return { kind: first === "rollback" ? "rollback_to" : first, name: unquote(tokens.at(-1)!) };
   }
   if (first === "set" || first === "use") {
     return { kind: "set" };

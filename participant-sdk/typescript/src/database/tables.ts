@@ -1,6 +1,6 @@
 import { errors } from "../catalog.js";
 import { randomHex, type Step } from "../wire/names.js";
-import type { Branch } from "./branch.js";
+import { type Branch, type Database, NO_XID, withConnectionAside } from "./branch.js";
 
 const LOCK_SLOTS = 250_000n;
 /** The deadline of a row that stays until the agent has seen the end of its saga. */
@@ -121,6 +121,31 @@ export class Tables {
     }
     return this.#isPostgres ? postgresLiteral(value) : `x'${Buffer.from(value).toString("hex")}'`;
   }
+}
+
+/** Returns the key with which the instances of a service sign their addresses. The first caller creates it. */
+export function readHolderKey(database: Database): Promise<string> {
+  const table = `${database.prefix}vow_branch`;
+  const isPostgres = database.dialect === "postgres";
+
+  const select = `select action from ${table} where xid = '${NO_XID}' and branch = 'key' limit 1`;
+  const insert =
+    `insert into ${table} (xid, branch, nonce, kind, action, state, created_at, deadline) ` +
+    `values ('${NO_XID}', 'key', 1, 'id', '${randomHex(64)}', 'permanent', 0, 0) ` +
+    (isPostgres ? "on conflict do nothing" : "on duplicate key update nonce = nonce");
+
+  return withConnectionAside(database, async (connection) => {
+    // If MySQL's connections have no autocommit, each statement begins a transaction.
+    const commit = () => (isPostgres ? undefined : connection.execute("COMMIT AND NO CHAIN NO RELEASE"));
+    const run = async (sql: string) => (await connection.execute(sql).finally(commit)).rows[0]?.[0];
+
+    const existing = await run(select);
+    if (existing) {
+      return existing;
+    }
+    await run(insert);
+    return (await run(select))!;
+  });
 }
 
 /** Returns an expression of the type text for a string, and of the type bytea for bytes. */

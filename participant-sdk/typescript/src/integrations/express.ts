@@ -7,10 +7,10 @@ import { warn } from "../client.js";
 import { outside, storage } from "../context.js";
 import { describe } from "../errors.js";
 import { ignore } from "../time.js";
-import type { HandlerResult, IncomingRequest, ServeOptions, ServeResult } from "../transaction/api.js";
+import type { HandlerResult, IncomingRequest, RawRequest, ServeOptions, ServeResult } from "../transaction/api.js";
 import { RequestServer } from "../transaction/serve.js";
 import { contextTransaction } from "../transaction/transaction.js";
-import { BRANCHES_HEADER } from "../wire/names.js";
+import { failedRequests, replaceMethod } from "./hooks.js";
 
 /** Marks a request that has passed the middleware, which an application may have installed twice. */
 const SEEN = Symbol.for("vow-sdk.seen");
@@ -55,6 +55,8 @@ export function middleware<Native extends IncomingMessage = IncomingMessage>(opt
     const buffered = new BufferedResponse(response, server);
     const handle = () => {
       bindBody(native);
+      watchErrorHandlers(native);
+      delete native.headers["accept-encoding"]; // A compressed body could hide a failure.
       return buffered.capture(next);
     };
     server
@@ -66,8 +68,56 @@ export function middleware<Native extends IncomingMessage = IncomingMessage>(opt
 
 function toIncomingRequest<Native extends IncomingMessage>(native: Native): IncomingRequest<Native> {
   const { method = "GET", originalUrl, url = "" } = native as Native & { originalUrl?: string };
-  const path = (originalUrl ?? url).split("?", 1)[0]!;
-  return { method, path, native, header: (name) => native.headers[name]?.toString() };
+  const target = originalUrl ?? url;
+  return {
+    method,
+    path: target.split("?", 1)[0]!,
+    native,
+    header: (name) => native.headers[name]?.toString(),
+    get raw() {
+      return toRawRequest(native, target);
+    },
+  };
+}
+
+function toRawRequest(native: IncomingMessage, target: string): RawRequest {
+  const { headers, socket } = native;
+  const host = String(headers.host ?? headers[":authority"] ?? "");
+
+  const body = () => {
+    if (native.readableDidRead) {
+      throw new Error("another middleware has read the request's body; add Vow's middleware before the body parsers");
+    }
+    return native.iterator({ destroyOnReturn: false });
+  };
+  const { localAddress, localPort } = socket;
+  return { target, host, headers, isTls: "encrypted" in socket, localAddress, localPort, body };
+}
+
+/** The members through which Express 4 and 5 reveal the class of their layers. */
+interface Application {
+  _router?: Application["router"];
+  router?: { stack?: object[] };
+}
+
+/**
+ * Makes Express report each error that a handler throws or passes to next(). The first of the application's error
+ * handlers consumes it, so no middleware could see it. The router offers every error to its layers through one method.
+ */
+function watchErrorHandlers(request: IncomingMessage): void {
+  failedRequests.delete(request); // Earlier middleware has recovered from any error so far.
+
+  const { app } = request as { app?: Application };
+  const layer = (app?._router ?? app?.router)?.stack?.[0];
+  if (!layer) {
+    return;
+  }
+
+  const method = "handleError" in layer ? "handleError" : "handle_error";
+  replaceMethod(Object.getPrototypeOf(layer) as object, method, (original, _layer, [, failed]) => {
+    failedRequests.add(failed as object);
+    return original();
+  });
 }
 
 /**
@@ -85,11 +135,6 @@ function bindListener(emitter: EventEmitter, event: string | symbol, listener: L
   const scope = storage.getStore();
   if (!scope) {
     return listener;
-  }
-
-  const transaction = contextTransaction();
-  if (transaction && BODY_EVENTS.includes(event)) {
-    transaction.hasReadRequestBody = true;
   }
 
   // The member `listener` lets off() find a wrapper. If the listener has one, it is itself a wrapper, from once().
@@ -175,8 +220,8 @@ class BufferedResponse {
         write(chunk === callback ? undefined : chunk, rest[0] === callback ? undefined : rest[0]);
 
         this.#hasEnded = true;
-        const branches = this.#headers[BRANCHES_HEADER]?.toString();
-        resolve({ status: this.#status!, body: Buffer.concat(this.#chunks), branches });
+        const hasThrown = failedRequests.has(response.req);
+        resolve({ status: this.#status!, headers: this.#headers, body: Buffer.concat(this.#chunks), hasThrown });
         return response;
       };
 
@@ -206,14 +251,14 @@ class BufferedResponse {
     response.getHeaderNames().forEach((name) => response.removeHeader(name));
 
     if (result.kind === "replacement") {
-      this.#setHeaders({ ...this.#initialHeaders, ...result.headers, "content-length": result.body.length });
+      this.#setHeaders({ ...this.#initialHeaders, "content-length": result.body.length, ...result.headers });
       response.statusCode = result.status;
       response.statusMessage = "";
       response.end(result.body);
       return;
     }
 
-    this.#setHeaders({ ...this.#headers, [BRANCHES_HEADER]: result.branches });
+    this.#setHeaders({ ...this.#headers, ...result.headers });
     response.statusCode = this.#status!;
     response.end(Buffer.concat(this.#chunks));
   }

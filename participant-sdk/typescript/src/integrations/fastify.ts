@@ -4,6 +4,7 @@ import type { IncomingMessage } from "node:http";
 import type { FastifyInstance } from "fastify";
 
 import type { ServeOptions } from "../transaction/api.js";
+import { failedRequests } from "./hooks.js";
 import { middleware } from "./express.js";
 
 /**
@@ -23,6 +24,10 @@ import { middleware } from "./express.js";
 export async function vowPlugin(app: FastifyInstance, options: ServeOptions<IncomingMessage>): Promise<void> {
   const intercept = middleware(options);
   app.addHook("onRequest", (request, reply, done) => intercept(request.raw, reply.raw, () => done()));
+  app.addHook("onError", (request, _reply, _error, done) => {
+    failedRequests.add(request.raw);
+    done();
+  });
 }
 
 // Without this, Fastify would apply the hook only to routes that the plugin itself defines.

@@ -5,15 +5,21 @@ import { errors } from "../catalog.js";
 import { rejectUnknownOptions, warn } from "../client.js";
 import { singleton } from "../context.js";
 import { ignore } from "../time.js";
-import { type BaseTransaction, contextTransaction } from "../transaction/transaction.js";
-import { BRANCHES_HEADER, PROBLEM_TYPE } from "../wire/names.js";
+import { type BaseTransaction, contextTransaction, inContext } from "../transaction/transaction.js";
+import { FAILED_HEADER, FORWARDED_HEADER, PROBLEM_TYPE } from "../wire/names.js";
 
 const HOST = /^(\*\.)?([\w.-]+|\[[0-9a-f:.]+\])(?::([0-9]+))?$/;
 const MAX_WARNED_HOSTS = 100;
+/** An application may copy these from its own request, for which alone they are valid. */
+const STALE_HEADERS = ["tx_xid", "tx-xid", FORWARDED_HEADER];
 
 export interface FetchOptions {
   /** Headers for each call in a transaction, such as the secret for which the services trust this one. */
   headers?: Record<string, string | undefined>;
+  /** The services whose calls have the mode "shared", whatever the mode of the transaction. */
+  sharedHosts?: readonly string[];
+  /** The services whose calls have the mode "separate", whatever the mode of the transaction. */
+  separateHosts?: readonly string[];
   /** The services that use Seata's client. Only a registered transaction can call them. */
   seataHosts?: readonly string[];
   /** The function to wrap. The default is the global `fetch`. */
@@ -22,7 +28,7 @@ export interface FetchOptions {
 
 /** The options of `fetch`, and one more. */
 export interface CallInit extends RequestInit {
-  /** The 4xx statuses after which the transaction may still commit. */
+  /** The statuses of the failures after which the transaction may still commit: a 4xx, or a 2xx that reports one. */
   expect?: readonly number[];
 }
 
@@ -32,6 +38,9 @@ const participants = singleton("participants", () => new Set<string>());
 /**
  * Returns a `fetch` that passes the current transaction on to the listed services, and rejects all others. An element is
  * HOST, for any port, or HOST:PORT, and *.DOMAIN matches all subdomains. Outside a transaction, it is the plain `fetch`.
+ *
+ * The function uses the transaction in which it is called. A client that batches calls it for several transactions at
+ * once, and needs a link from `vow-sdk/trpc` or `vow-sdk/apollo`.
  *
  * @example
  * ```ts
@@ -46,39 +55,46 @@ const participants = singleton("participants", () => new Set<string>());
  * ```
  */
 export function wrapFetch(hosts: readonly string[], options: FetchOptions = {}) {
-  rejectUnknownOptions(options, "headers seataHosts fetch");
+  rejectUnknownOptions(options, "headers sharedHosts separateHosts seataHosts fetch");
   const { fetch: plainFetch = globalThis.fetch, headers: commonHeaders = {} } = options;
 
-  const ownHosts = parseHosts(hosts);
+  const sharedHosts = parseHosts(options.sharedHosts ?? []);
+  const separateHosts = parseHosts(options.separateHosts ?? []);
   const seataHosts = parseHosts(options.seataHosts ?? []);
-  [...ownHosts, ...seataHosts].forEach((host) => participants.add(host));
+  const allHosts = new Set([...parseHosts(hosts), ...sharedHosts, ...separateHosts, ...seataHosts]);
+  allHosts.forEach((host) => participants.add(host));
 
   const missing = Object.keys(commonHeaders).find((name) => !commonHeaders[name]);
   if (missing) {
     throw errors.badOptions(`the header ${missing} has no value`, "check the variable that holds it");
   }
 
-  return async function call(input: string | URL | Request, init: CallInit = {}): Promise<Response> {
-    const transaction = contextTransaction();
-    if (!transaction) {
-      return plainFetch(input, init);
-    }
-
+  return function call(input: string | URL | Request, init: CallInit = {}): Promise<Response> {
     // A step may call anything, and passes its own key on to make that idempotent.
-    if (transaction.kind === "step") {
-      return plainFetch(input, init);
-    }
+    return inContext("a call", (transaction) =>
+      transaction && transaction.kind !== "step" ? callIn(transaction, input, init) : plainFetch(input, init),
+    );
+  };
 
+  async function callIn(
+    transaction: BaseTransaction,
+    input: string | URL | Request,
+    init: CallInit,
+  ): Promise<Response> {
     const original = typeof input === "object" && "url" in input ? input : undefined;
     const url = new URL(original?.url ?? String(input));
     const target = url.origin + url.pathname; // The query and the user information may be confidential.
-    const seata = isListed(seataHosts, url);
-    if (!seata && !isListed(ownHosts, url)) {
-      throw transaction.fail(errors.hostNotListed(target));
-    }
+    transaction.guard(`the call to ${target}`, () => {
+      if (!isListed(allHosts, url)) {
+        throw errors.hostNotListed(target);
+      }
+    });
 
-    const { response } = await transaction.call({ target, expect: init.expect, seata }, async (context) => {
+    const seata = isListed(seataHosts, url);
+    const mode = isListed(sharedHosts, url) ? "shared" : isListed(separateHosts, url) ? "separate" : undefined;
+    const { response } = await transaction.call({ target, expect: init.expect, seata, mode }, async (context) => {
       const headers = new Headers(init.headers ?? original?.headers);
+      STALE_HEADERS.forEach((name) => headers.delete(name));
       for (const [name, value] of Object.entries({ ...commonHeaders, ...context })) {
         headers.set(name, value!);
       }
@@ -91,18 +107,18 @@ export function wrapFetch(hosts: readonly string[], options: FetchOptions = {}) 
       );
     });
     return response;
-  };
+  }
 }
 
 async function inspect(response: Response) {
   const isProblem = !response.ok && response.headers.get("content-type")?.startsWith(PROBLEM_TYPE);
-  const problem = isProblem ? await response.clone().text() : undefined;
+  const problem = isProblem || response.headers.has(FAILED_HEADER) ? await response.clone().text() : undefined;
 
   // The caller gets an error instead of such a response, and its unread body would occupy the connection.
   if (!response.ok && (response.status < 400 || response.status >= 500)) {
     response.body?.cancel().catch(ignore);
   }
-  return { response, status: response.status, branches: response.headers.get(BRANCHES_HEADER), problem };
+  return { response, status: response.status, headers: response.headers, problem };
 }
 
 /** Returns the elements in the spelling of URL. */
@@ -147,7 +163,7 @@ function watchOtherClients(): void {
     if (method !== "GET" && method !== "HEAD" && !warned.has(url.host) && warned.size < MAX_WARNED_HOSTS) {
       warned.add(url.host);
       warn(
-        `'${transaction.name}' has sent a ${method} to ${url.origin}, which a rollback cannot revert and a retry repeats; ` +
+        `'${transaction.name}' has sent a ${method} to ${url.origin}, which a rollback cannot revert; ` +
           "call a participant through wrapFetch(), and a third party in afterCommit() or withoutTransaction()",
       );
     }

@@ -1,6 +1,7 @@
 // Enlists pools of mysql2.
 import { EventEmitter } from "node:events";
 import { Readable } from "node:stream";
+import { promisify } from "node:util";
 
 import mysql from "mysql2";
 import promises from "mysql2/promise";
@@ -9,8 +10,8 @@ import { errors } from "../catalog.js";
 import { outside } from "../context.js";
 import { type Connection, type Database, executeAside, type Result } from "../database/branch.js";
 import { MysqlBranch } from "../database/mysql.js";
-import { Session } from "../transaction/session.js";
-import { contextTransaction } from "../transaction/transaction.js";
+import { Session, unsupported } from "../transaction/session.js";
+import { type BaseTransaction, contextTransaction, inContext } from "../transaction/transaction.js";
 import {
   type Callback,
   callBack,
@@ -20,6 +21,7 @@ import {
   type EnlistOptions,
   guardDriver,
   register,
+  sessionOwners,
   tablePrefix,
   withoutContext,
 } from "./pools.js";
@@ -45,6 +47,12 @@ const classes = { ...mysql, ...promises, Pool: (mysql as unknown as { Pool: unkn
 
 /** Keeps the settings of the application's pool from changing the SDK's statements and results. */
 const PLAIN_QUERY = { rowsAsArray: true, nestTables: false, namedPlaceholders: false, typeCast: true };
+
+/** An unsupported feature, and its remedy. */
+const WITHOUT_CALLBACK = [
+  "a stream, or a query without a callback,",
+  "use mysql2/promise, and read many rows in pages",
+] as const;
 
 const driver: Driver = {
   enlist: "enlistMysql()",
@@ -97,15 +105,22 @@ export function enlistMysql<P extends mysql.Pool | promises.Pool>(
 /** Makes the pool use sessions in a transaction. */
 function redirect(pool: Pool, database: Database): void {
   const { getConnection, releaseConnection } = pool;
-  const newSession = async () => new SessionConnection(new Session(contextTransaction()!, database), pool);
+  const newSession = async (transaction: BaseTransaction) => {
+    const connection = new SessionConnection(await Session.open(transaction, database), pool);
+    sessionOwners.set(connection, transaction);
+    return connection;
+  };
 
-  pool.getConnection = (callback) =>
-    contextTransaction()
-      ? callBack(
-          newSession().then((session) => [session]),
-          callback,
-        )
-      : getConnection.call(pool, withoutContext(callback));
+  pool.getConnection = (callback) => {
+    if (!contextTransaction()) {
+      return getConnection.call(pool, withoutContext(callback));
+    }
+
+    const connecting = inContext<unknown>(database.name, (transaction) =>
+      transaction ? newSession(transaction) : promisify(getConnection).call(pool),
+    );
+    return callBack(Promise.all([connecting]), callback);
+  };
 
   // This method may call getConnection() for another caller that is waiting.
   pool.releaseConnection = (connection) =>
@@ -123,12 +138,18 @@ function redirect(pool: Pool, database: Database): void {
 
       const [values, callback] = splitArguments(rest);
       if (!callback) {
-        return withoutCallback(new Session(transaction, database));
+        return failedQuery(unsupported(transaction, database.name, ...WITHOUT_CALLBACK));
       }
-      return callBack(
-        newSession().then((session) => session.run(method, query, values).finally(session.release)),
-        callback,
-      );
+
+      const results = inContext(database.name, async (current) => {
+        if (!current) {
+          return send(pool, method, query, values);
+        }
+
+        const session = await newSession(current);
+        return session.run(method, query, values).finally(session.release);
+      });
+      return callBack(results, callback);
     };
   }
 }
@@ -195,7 +216,7 @@ class SessionConnection extends EventEmitter {
   #runWithCallback(method: Method, query: Query, rest: unknown[]): object | void {
     const [values, callback] = splitArguments(rest);
     if (!callback) {
-      return withoutCallback(this.#session);
+      return failedQuery(this.#session.unsupported(...WITHOUT_CALLBACK));
     }
     return callBack(this.run(method, query, values), callback);
   }
@@ -268,11 +289,6 @@ function splitArguments([first, second]: unknown[]): [values: unknown, callback:
     return [undefined, first as Callback];
   }
   return [Array.isArray(first) ? [...first] : first, second as Callback | undefined];
-}
-
-function withoutCallback(session: Session): object {
-  const remedy = "use mysql2/promise, and read many rows in pages";
-  return failedQuery(session.unsupported("a stream, or a query without a callback,", remedy));
 }
 
 /** Returns a query that reports the error to its listeners, or through its stream. */

@@ -9,7 +9,7 @@ import type { Connection, Database, Result } from "../database/branch.js";
 import { PostgresBranch } from "../database/postgres.js";
 import { ignore } from "../time.js";
 import { Session } from "../transaction/session.js";
-import { contextTransaction } from "../transaction/transaction.js";
+import { contextTransaction, inContext } from "../transaction/transaction.js";
 import {
   type Callback,
   callBack,
@@ -18,6 +18,7 @@ import {
   type EnlistOptions,
   guardDriver,
   register,
+  sessionOwners,
   tablePrefix,
   withoutContext,
 } from "./pools.js";
@@ -81,18 +82,25 @@ export function enlistPostgres<Pool extends pg.Pool>(name: string, pool: Pool, o
 
   // The pool's query() takes its connection through this method too.
   pool.connect = ((callback?: Callback) => {
-    const transaction = contextTransaction();
-    if (!transaction) {
+    if (!contextTransaction()) {
       return plainConnect(callback && withoutContext(callback));
     }
 
-    const session = (async () => new SessionClient(new Session(transaction, database)))();
+    const connecting = inContext(name, async (transaction) => {
+      if (!transaction) {
+        return plainConnect();
+      }
+
+      const client = new SessionClient(await Session.open(transaction, database));
+      sessionOwners.set(client, transaction);
+      return client;
+    });
     return callback
       ? callBack(
-          session.then((client) => [client, client.release]),
+          connecting.then((client) => [client, client.release]),
           callback,
         )
-      : session;
+      : connecting;
   }) as Pool["connect"];
 
   rejectPlainPrisma(pool, name);

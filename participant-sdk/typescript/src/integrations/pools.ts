@@ -6,7 +6,7 @@ import { rejectUnknownOptions } from "../client.js";
 import { outside, singleton } from "../context.js";
 import type { Database } from "../database/branch.js";
 import { resources } from "../transaction/resources.js";
-import { contextTransaction } from "../transaction/transaction.js";
+import { type BaseTransaction, contextTransaction } from "../transaction/transaction.js";
 import { RESOURCE } from "../wire/names.js";
 
 export interface EnlistOptions {
@@ -20,6 +20,9 @@ export type Callback = (error: unknown, ...results: unknown[]) => void;
 /** The pools that are enlisted or exempt, and their connections. */
 const roles = singleton("roles", () => new WeakMap<object, Database | "exempt">());
 const guardedPrototypes = singleton("guarded", () => new WeakSet<object>());
+
+/** @internal The transaction of each object that a pool has returned in the place of a connection. */
+export const sessionOwners = singleton("sessionOwners", () => new WeakMap<object, BaseTransaction>());
 
 /**
  * Lets a pool of `pg` or `mysql2` be used in transactions without taking part in them, as for a session store or a log.

@@ -3,10 +3,29 @@ import type mysql from "mysql2";
 import type pg from "pg";
 
 import { errors } from "../catalog.js";
-import { type EnlistOptions, tablePrefix } from "./pools.js";
+import { warn } from "../client.js";
+import { within } from "../context.js";
+import { replaceMethod } from "./hooks.js";
+import { type EnlistOptions, sessionOwners, tablePrefix } from "./pools.js";
+
+type EndEvent = "afterTransactionCommit" | "afterTransactionRollback";
+
+interface DataSource {
+  manager: object;
+  subscribers: Partial<Record<EndEvent, (event: object) => unknown>>[];
+}
+
+/** The members of TypeORM's query runner that the SDK reads. Before version 1, the data source is `connection`. */
+interface QueryRunner {
+  dataSource?: DataSource;
+  connection: DataSource;
+  databaseConnection: object;
+  isTransactionActive: boolean;
+}
 
 /**
- * Returns a value for TypeORM's option `driver`, with which the data source takes part in transactions.
+ * Returns a value for TypeORM's option `driver`, with which the data source takes part in transactions. The event
+ * `afterTransactionCommit` of its subscribers then waits for the real commit.
  *
  * @example
  * ```ts
@@ -19,6 +38,7 @@ import { type EnlistOptions, tablePrefix } from "./pools.js";
  */
 export function enlistDriver(name: string, type: "postgres" | "mysql", options: EnlistOptions = {}): object {
   tablePrefix(name, options); // Invalid arguments fail here, and not when TypeORM connects.
+  delayCommitEvents();
 
   if (type === "postgres") {
     const driver = require("pg") as typeof pg;
@@ -46,4 +66,37 @@ export function enlistDriver(name: string, type: "postgres" | "mysql", options: 
   }
 
   throw errors.badOptions(`cannot enlist '${name}' with the type ${String(type)}`, 'use "postgres" or "mysql"');
+}
+
+/**
+ * In Vow's transaction, TypeORM's commit only releases a savepoint. A subscriber would take that for the real commit, and
+ * announce rows that are invisible and can still be rolled back.
+ */
+function delayCommitEvents(): void {
+  const { Broadcaster } = require("typeorm/subscriber/Broadcaster.js") as Record<string, Function>;
+
+  replaceMethod(Broadcaster!.prototype as object, "broadcastAfterTransactionCommitEvent", (original, broadcaster) => {
+    const { queryRunner } = broadcaster as { queryRunner: QueryRunner };
+    const dataSource = queryRunner.dataSource ?? queryRunner.connection;
+    const transaction = sessionOwners.get(queryRunner.databaseConnection);
+
+    // TypeORM also reports the end of a nested transaction, which is a savepoint without Vow too.
+    const isAwaited = dataSource.subscribers.some((subscriber) => subscriber.afterTransactionCommit);
+    if (!transaction || queryRunner.isTransactionActive || !isAwaited) {
+      return original();
+    }
+
+    // The query runner still identifies the transaction, but it has been released by then, and its manager with it.
+    const event = { dataSource, connection: dataSource, queryRunner, manager: dataSource.manager };
+    const notify = (name: EndEvent) => Promise.all(dataSource.subscribers.map(async (each) => each[name]?.(event)));
+    transaction.addCallback(() => notify("afterTransactionCommit"));
+
+    // A subscriber may keep state for each transaction until one of the two events.
+    void within(undefined, async () => {
+      if ((await transaction.outcome()) === "rolled_back") {
+        await notify("afterTransactionRollback");
+      }
+    }).catch((error: unknown) => warn(`a subscriber has failed after the rollback of '${transaction.name}'`, error));
+    return undefined;
+  });
 }

@@ -1,5 +1,6 @@
 // The interfaces that applications and integrations see.
 import type { Labels } from "../wire/names.js";
+import type { CallMode } from "../wire/uses.js";
 
 /** This process's part of a transaction. */
 export interface Transaction {
@@ -56,10 +57,9 @@ export interface Transaction {
    * import { transaction } from "vow-sdk";
    *
    * await transaction("place-order", (tx) =>
-   *   tx.call({ target: "payments" }, async (context) => {
+   *   tx.call({ target: "payments" }, (context) => {
    *     const headers = { ...context, "X-Service-Token": process.env.SERVICE_TOKEN! };
-   *     const response = await fetch("http://payments:8080/charges", { method: "POST", headers, redirect: "manual" });
-   *     return { status: response.status, branches: response.headers.get("vow-branches") };
+   *     return fetch("http://payments:8080/charges", { method: "POST", headers, redirect: "manual" });
    *   }),
    * );
    * ```
@@ -70,18 +70,22 @@ export interface Transaction {
 export interface CallOptions {
   /** The name of the service in error messages. */
   target: string;
-  /** The 4xx statuses after which the transaction may still commit. */
+  /** The statuses of the failures after which the transaction may still commit: a 4xx, or a 2xx that reports one. */
   expect?: readonly number[];
+  /** The mode of this call. The default is that of the transaction. */
+  mode?: CallMode;
   /** True if the service uses Seata's client. */
   seata?: boolean;
 }
 
-/** The parts of a service's response that decide about a call. */
+/** The headers of a response: a `Headers`, or an object with names in lower case. */
+export type HeaderFields = { get(name: string): unknown } | Readonly<Record<string, unknown>>;
+
+/** The parts of a service's response that decide about a call. The `Response` of `fetch` has them. */
 export interface CallResult {
   status: number;
-  /** The header `vow-branches`. */
-  branches?: string | null;
-  /** The body, if its type is `application/problem+json`. */
+  headers: HeaderFields;
+  /** The body of a failure, if its type is `application/problem+json` or the response has the header `vow-failed`. */
   problem?: string;
 }
 
@@ -92,8 +96,38 @@ export interface IncomingRequest<Native = unknown> {
   readonly path: string;
   /** The framework's own object. */
   readonly native: Native;
+  /** Without this, all shared calls of a transaction have to reach the same process by themselves. */
+  readonly raw?: RawRequest;
 
   /** Returns a header, whose name is given in lower case. Several values are separated by commas. */
+  header(name: string): string | undefined;
+}
+
+/** The parts of an HTTP request with which one instance of a service forwards it to another. */
+export interface RawRequest {
+  /** The path and the query. */
+  readonly target: string;
+  /** The header Host, or its equivalent in HTTP/2. */
+  readonly host: string;
+  /** All headers, with names in lower case. */
+  readonly headers: Record<string, string | string[] | undefined>;
+  readonly isTls: boolean;
+  /** The local end of the connection. It must not come from a header. */
+  readonly localAddress?: string;
+  readonly localPort?: number;
+
+  /** Returns the complete body. Throws if a part of it has been consumed. */
+  body(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+}
+
+/** A handler's response with a 2xx, as the option `isFailure` sees it. */
+export interface OutgoingResponse {
+  readonly status: number;
+  readonly body: Uint8Array;
+  /** The parsed body, or undefined if that is not JSON. */
+  readonly json: any;
+
+  /** Returns a header, whose name is given in lower case. */
   header(name: string): string | undefined;
 }
 
@@ -105,21 +139,26 @@ export interface ServeOptions<Native = unknown> {
   mandatory?: (request: IncomingRequest<Native>) => boolean;
   /** Selects the requests that may succeed in a transaction without using a database or calling a service. */
   allowUnused?: (request: IncomingRequest<Native>) => boolean;
+  /** Selects the responses that report a failure with a 2xx, such as `{"code": 500}`. Their work is rolled back. */
+  isFailure?: (response: OutgoingResponse) => boolean;
+  /** False if calls must not share a branch here, because the process is frozen between requests. */
+  share?: boolean;
   /** Returns the resource of a saga step. It is needed only if several are enlisted. */
   stepResource?: (request: IncomingRequest<Native>) => string;
-  /** The limit for a response in a transaction, which is buffered. The default is 16 MiB. */
+  /** The limit for a buffered body: a response in a transaction, or a forwarded request. The default is 16 MiB. */
   maxBodyBytes?: number;
 }
 
 /** The complete response of a handler, which has not been sent. */
 export interface HandlerResult {
   status: number;
+  headers: HeaderFields;
   body: Uint8Array;
-  /** The header `vow-branches`, if the handler has set it, as a proxy does. */
-  branches?: string | null;
+  /** True if an exception has left the handler, and the framework has turned it into this response. */
+  hasThrown?: boolean;
 }
 
-/** The response for a request. The handler's own header `vow-branches` must not be sent. */
+/** The response for a request. The `headers` replace those of the handler, and an undefined value removes one. */
 export type ServeResult =
-  | { kind: "handler"; branches?: string }
-  | { kind: "replacement"; status: number; headers: Record<string, string>; body: Uint8Array };
+  | { kind: "handler"; headers: Record<string, string | undefined> }
+  | { kind: "replacement"; status: number; headers: Record<string, string | string[] | undefined>; body: Uint8Array };

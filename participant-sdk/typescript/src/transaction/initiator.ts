@@ -1,20 +1,21 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { errors } from "../catalog.js";
-import { client, rejectUnknownOptions, validTimeout, warn } from "../client.js";
+import { client, rejectUnknownOptions, validTimeout } from "../client.js";
 import { storage, within } from "../context.js";
 import { type Isolation, validIsolation } from "../database/statements.js";
-import { describe, OutcomeUnknownError } from "../errors.js";
+import { describe, OutcomeUnknownError, VowError } from "../errors.js";
 import { Deadline, ignore, settlesWithin } from "../time.js";
 import { traced, traceparent } from "../tracing.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
-import { formatLabels, type Labels, ROOT_PATH, truncate, XID } from "../wire/names.js";
+import { formatLabels, isTcc, type Labels, ROOT_PATH, truncate, XID } from "../wire/names.js";
 import type { Response, Verdict } from "../wire/response.js";
 import { Request } from "../wire/transport.js";
+import type { CallMode } from "../wire/uses.js";
 import type { Transaction } from "./api.js";
-import { BaseTransaction, contextTransaction, WAIT_FINISHED_MS } from "./transaction.js";
+import { requireValidMode } from "./calls.js";
+import { BaseTransaction, inContext, WAIT_FINISHED_MS } from "./transaction.js";
 
-const DEFAULT_MAX_ATTEMPTS = 12;
 const INITIAL_BACKOFF_MS = 10;
 const MAX_BACKOFF_MS = 2000;
 const MAX_SAGAS = 16;
@@ -24,10 +25,12 @@ const GRACE_MS = 1000;
 export interface TransactionOptions {
   /** The name in errors, traces and the console. */
   name: string;
-  /** The time limit of each attempt. The default is 10 s. */
+  /** The time limit of each attempt, and the time after which no further one begins. The default is 10 s. */
   timeoutMs?: number;
-  /** The greatest number of attempts. The default is 12. */
+  /** The greatest number of attempts after transient failures. The default is 1. The function must be safe to repeat. */
   maxAttempts?: number;
+  /** The treatment of a call that uses a database which the transaction has already written. The default is "single". */
+  calls?: CallMode;
   /** The level in all databases of this process. The default is the server's on PostgreSQL, and READ COMMITTED on MySQL. */
   isolation?: Isolation;
   /** True if services with Seata's client may join. */
@@ -44,8 +47,8 @@ class ErrorResponse {
 
 /**
  * Runs the function in a transaction, and returns its result. The transaction commits if the function returns, and rolls
- * back if it throws or returns a new `Response` with an error status. After a transient failure, the function runs
- * again. Inside another transaction, the function joins that one.
+ * back if it throws or returns a new `Response` with an error status. The function runs once, unless `maxAttempts` allows
+ * more. Inside another transaction, the function joins that one.
  *
  * @throws OutcomeUnknownError if the transaction may have committed
  *
@@ -59,17 +62,17 @@ class ErrorResponse {
  * });
  * ```
  */
-export async function transaction<T>(nameOrOptions: string | TransactionOptions, work: Work<T>): Promise<T> {
-  const outer = contextTransaction();
-  if (outer) {
-    return join(
-      outer,
-      outer.guard("transaction()", () => validate(nameOrOptions, work)),
-      work,
-    );
-  }
+export function transaction<T>(nameOrOptions: string | TransactionOptions, work: Work<T>): Promise<T> {
+  const options = () => validate(nameOrOptions, work);
+  return inContext("transaction()", (outer) =>
+    outer ? join(outer, outer.guard("transaction()", options), work) : begin(options(), work),
+  );
+}
 
-  const options = validate(nameOrOptions, work);
+async function begin<T>(options: TransactionOptions, work: Work<T>): Promise<T> {
+  const { maxAttempts = 1, timeoutMs } = options;
+  const lastStart = Deadline.after(timeoutMs!);
+
   let attempt: Attempt | undefined;
   const attributes = () => ({ "vow.name": options.name, "vow.xid": attempt?.knownXid, "vow.outcome": "committed" });
 
@@ -79,12 +82,10 @@ export async function transaction<T>(nameOrOptions: string | TransactionOptions,
       try {
         return await attempt.run(work);
       } catch (thrown) {
-        const mayRetry = number < (options.maxAttempts ?? DEFAULT_MAX_ATTEMPTS);
-        await attempt.retryOrThrow(thrown, mayRetry);
+        const backoffMs = Math.min(MAX_BACKOFF_MS, INITIAL_BACKOFF_MS * 2 ** (number - 1)) * (1 - Math.random() / 2);
+        await attempt.retryOrThrow(thrown, () => number < maxAttempts && backoffMs < lastStart.remainingMs);
+        await sleep(backoffMs);
       }
-
-      const backoff = Math.min(MAX_BACKOFF_MS, INITIAL_BACKOFF_MS * 2 ** (number - 1));
-      await sleep(backoff * (1 - Math.random() / 2));
     }
   };
 
@@ -114,7 +115,7 @@ class Attempt extends BaseTransaction {
 
   constructor(options: TransactionOptions, previous: Attempt | undefined) {
     const timeoutMs = options.timeoutMs ?? client().timeoutMs;
-    super(options.name, ROOT_PATH, Deadline.after(timeoutMs));
+    super(options.name, ROOT_PATH, Deadline.after(timeoutMs), options.calls);
 
     this.#options = options;
     this.#timeoutMs = timeoutMs;
@@ -130,10 +131,10 @@ class Attempt extends BaseTransaction {
         await this.xid();
       }
 
-      // A function that is stuck may still resume, so another attempt must not run beside it.
+      // A function that is stuck must not keep the caller waiting.
       const running = (async () => await work(this))();
       if (!(await settlesWithin(this.deadline.remainingMs + GRACE_MS, running))) {
-        throw this.failure!.retryableIf(false);
+        throw this.failure!;
       }
 
       const result = requireSettled(this, await running);
@@ -149,21 +150,23 @@ class Attempt extends BaseTransaction {
   }
 
   /** Returns if another attempt is to follow this failed one. Otherwise it throws the transaction's error. */
-  async retryOrThrow(thrown: unknown, mayRetry: boolean): Promise<void> {
+  async retryOrThrow(thrown: unknown, mayRetry: () => boolean): Promise<void> {
     const error = this.#errorFor(thrown);
 
     // The thrown error alone does not decide, because it may come from another transaction.
-    const isTransient = this.failure?.retryable && this.failure.code !== errors.noCoordinator.code;
-    let willRetry = mayRetry && Boolean(isTransient) && !(error instanceof OutcomeUnknownError);
-    if (willRetry && this.hasReadRequestBody) {
-      warn(`'${this.name}' is not retried, because it has read the body of its request`);
-      willRetry = false;
+    const isRetryable = Boolean(this.failure?.retryable) && !(error instanceof OutcomeUnknownError);
+    const willRetry = () => isRetryable && this.failure!.code !== errors.noCoordinator.code && mayRetry();
+
+    // The application may retry by itself, so an error is retryable only once no write of this attempt is visible.
+    const mayHaveVisibleWrites = this.isRegistered || (isRetryable && this.calls.preparations.some(isTcc));
+    if (mayHaveVisibleWrites && this.failure?.outcome !== "unknown") {
+      const hasFinished = await this.#awaitRollback(error, willRetry() ? this.#timeoutMs : WAIT_FINISHED_MS);
+      if (!hasFinished && isRetryable) {
+        throw this.fail(errors.rollbackUnfinished(this.name, error));
+      }
     }
 
-    if (this.isRegistered && this.failure?.outcome !== "unknown") {
-      await this.#awaitRollback(error, willRetry);
-    }
-    if (!willRetry) {
+    if (!willRetry()) {
       throw error;
     }
   }
@@ -208,7 +211,8 @@ class Attempt extends BaseTransaction {
 
   protected async abandon(): Promise<void> {
     // Called services hold their locks until the coordinator knows. A registered rollback follows in retryOrThrow().
-    const mustNotify = this.calls.count > 0 && !this.#hasRequestedCommit && !this.isRegistered;
+    const hasCalled = this.calls.count > 0 && this.knownXid !== undefined;
+    const mustNotify = hasCalled && !this.#hasRequestedCommit && !this.isRegistered;
     await Promise.all([this.rollBackBranches(), mustNotify && this.#requestRollback()]);
   }
 
@@ -216,7 +220,10 @@ class Attempt extends BaseTransaction {
   #errorFor(thrown: unknown): unknown {
     const failure = this.failure;
     const isRefusal = failure?.code === errors.serviceFailed.code && !failure.retryable;
-    if (!failure || isRefusal || thrown instanceof OutcomeUnknownError) {
+
+    // A refusal would recur, and may have caused a later transient error.
+    const invitesRetry = thrown instanceof VowError && thrown.retryable;
+    if (!failure || (isRefusal && !invitesRetry) || thrown instanceof OutcomeUnknownError) {
       return thrown;
     }
     return failure;
@@ -287,11 +294,11 @@ class Attempt extends BaseTransaction {
     return response.verdict;
   }
 
-  /** Rolls back a registered transaction. Until that has finished, the writes of a Seata service may be visible. */
-  async #awaitRollback(cause: unknown, willRetry: boolean): Promise<void> {
+  /** Requests the rollback, and returns whether it has finished. Until then, AT and TCC branches have visible writes. */
+  async #awaitRollback(cause: unknown, timeoutMs: number): Promise<boolean> {
     const isFinal = ({ verdict, body }: Response) =>
       verdict === "committed" || (verdict === "rolled_back" && !body.unfinished);
-    const until = Deadline.after(willRetry ? this.#timeoutMs : WAIT_FINISHED_MS);
+    const until = Deadline.after(timeoutMs);
     const { verdict } = await this.client.coordinator.send(
       this.#request("rollback", {}, WAIT_FINISHED_MS),
       until,
@@ -301,9 +308,7 @@ class Attempt extends BaseTransaction {
     if (verdict === "committed") {
       throw this.fail(errors.committedByOther(this.name, cause));
     }
-    if (verdict !== "rolled_back" && willRetry) {
-      throw this.fail(errors.rollbackUnfinished(this.name, cause));
-    }
+    return verdict === "rolled_back";
   }
 
   #request(action: "commit" | "rollback", fields: object, waitMs?: number): Request {
@@ -354,10 +359,11 @@ function validate(nameOrOptions: string | TransactionOptions, work: unknown): Tr
     throw errors.badOptions("invalid arguments for transaction()", "pass a name or the options, and then a function");
   }
 
-  rejectUnknownOptions(options, "name timeoutMs maxAttempts isolation registered labels");
-  if (!((options.maxAttempts ?? DEFAULT_MAX_ATTEMPTS) >= 1)) {
+  rejectUnknownOptions(options, "name timeoutMs maxAttempts calls isolation registered labels");
+  if (!((options.maxAttempts ?? 1) >= 1)) {
     throw errors.badOptions(`invalid number of attempts for '${options.name}'`, "make it at least 1");
   }
+  requireValidMode(options.calls ?? "single", `'${options.name}'`, Boolean(options.registered));
   formatLabels(options.labels ?? {});
 
   return {
@@ -387,9 +393,9 @@ function requireSettled<T>(transaction: BaseTransaction, result: T): T {
 /** A response from fetch() has another type, and may be an expected error. */
 function isErrorResponse(result: unknown): boolean {
   // Hono's next() turns an exception into the response of the context that it returns.
-  const context = result as { finalized?: boolean; res?: unknown } | undefined;
+  const context = result as { finalized?: boolean; error?: unknown; res?: unknown } | undefined;
   if (context?.finalized === true) {
-    return isErrorResponse(context.res);
+    return context.error !== undefined || isErrorResponse(context.res);
   }
 
   const isResponse = Object.prototype.toString.call(result) === "[object Response]";

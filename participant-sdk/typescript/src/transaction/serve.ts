@@ -3,11 +3,27 @@ import { createHash, timingSafeEqual } from "node:crypto";
 import { errors } from "../catalog.js";
 import { rejectUnknownOptions } from "../client.js";
 import { VowError } from "../errors.js";
-import { type Context, isRegistered, parseContext, parseStep, randomHex, truncate, XID } from "../wire/names.js";
-import type { HandlerResult, IncomingRequest, ServeOptions, ServeResult } from "./api.js";
+import {
+  type Context,
+  FORWARDED_HEADER,
+  isRegistered,
+  MODE_HEADER,
+  parseContext,
+  parseStep,
+  randomHex,
+  RESOURCES_HEADER,
+  truncate,
+  XID,
+} from "../wire/names.js";
+import { isCallMode, Uses } from "../wire/uses.js";
+import type { HandlerResult, IncomingRequest, OutgoingResponse, ServeOptions, ServeResult } from "./api.js";
+import { requireValidMode } from "./calls.js";
+import { examine } from "./failures.js";
+import { forward } from "./forward.js";
+import { findHolder } from "./holders.js";
 import { problem } from "./problem.js";
 import { resourceNamed, resources } from "./resources.js";
-import { ServedRequest } from "./service.js";
+import { type Admission, deadlineFor, ServedRequest } from "./service.js";
 import { StepTransaction } from "./step.js";
 import { contextTransaction } from "./transaction.js";
 
@@ -33,7 +49,7 @@ const DEFAULT_MAX_BODY_BYTES = 16 << 20;
  *   if (result.kind === "replacement") {
  *     return result;
  *   }
- *   return { ...response, headers: result.branches ? { "vow-branches": result.branches } : {} };
+ *   return { ...response, headers: { ...response!.headers, ...result.headers } };
  * }
  * ```
  */
@@ -44,7 +60,7 @@ export class RequestServer<Native = unknown> {
     if (typeof options?.trusted !== "function") {
       throw errors.badOptions("the middleware lacks the option trusted", "pass trusted: trustHeader(NAME, SECRET)");
     }
-    rejectUnknownOptions(options, "trusted mandatory allowUnused stepResource maxBodyBytes");
+    rejectUnknownOptions(options, "trusted mandatory allowUnused isFailure share stepResource maxBodyBytes");
     this.#options = options;
   }
 
@@ -54,8 +70,8 @@ export class RequestServer<Native = unknown> {
   }
 
   /**
-   * Calls the handler, unless the request is rejected or has a stored response. The handler must buffer its response,
-   * and return when that is complete. Throws the error of a handler that has no response.
+   * Calls the handler, unless the request is rejected, is forwarded or has a stored response. The handler must buffer its
+   * response without compressing it, and return when that is complete. Throws the error of a handler that has no response.
    */
   async serve(request: IncomingRequest<Native>, handle: () => Promise<HandlerResult>): Promise<ServeResult> {
     const name = truncate(`${request.method} ${request.path}`, 64);
@@ -66,14 +82,26 @@ export class RequestServer<Native = unknown> {
       if (isCarried && (await this.#options.trusted(request)) !== true) {
         throw errors.untrustedCaller(name);
       }
-      transaction = isStep(request) && !hasTransaction(request) ? this.#newStep(request) : this.#join(request, name);
+
+      if (isStep(request) && !hasTransaction(request)) {
+        transaction = this.#newStep(request);
+      } else {
+        const admission = this.#admit(request, name);
+        const forwarded = await this.#forward(request, name, admission);
+        if (forwarded) {
+          return forwarded;
+        }
+        transaction = new ServedRequest(name, admission);
+      }
     } catch (error) {
       if (error instanceof VowError) {
         return problem(error);
       }
       throw error;
     }
-    return transaction.serve(handle);
+
+    const isFailure = (response: OutgoingResponse) => selects(this.#options.isFailure, response);
+    return transaction.serve(async () => examine(await handle(), isFailure));
   }
 
   /**
@@ -81,7 +109,7 @@ export class RequestServer<Native = unknown> {
    * @internal
    */
   admitsBody(bytes: number): boolean {
-    const { maxBodyBytes = DEFAULT_MAX_BODY_BYTES } = this.#options;
+    const maxBodyBytes = this.#maxBodyBytes;
     const transaction = contextTransaction();
     if (bytes > maxBodyBytes) {
       transaction?.fail(errors.bodyTooLarge(transaction.name, maxBodyBytes));
@@ -89,9 +117,38 @@ export class RequestServer<Native = unknown> {
     return bytes <= maxBodyBytes;
   }
 
-  #join(request: IncomingRequest<Native>, name: string): ServedRequest {
-    const mayBeUnused = !WRITING_METHODS.includes(request.method) || selects(this.#options.allowUnused, request);
-    return new ServedRequest(name, contextOf(request, name), mayBeUnused);
+  get #maxBodyBytes(): number {
+    return this.#options.maxBodyBytes ?? DEFAULT_MAX_BODY_BYTES;
+  }
+
+  #admit(request: IncomingRequest<Native>, name: string): Admission {
+    const context = contextOf(request, name);
+    const mode = request.header(MODE_HEADER) || "single";
+    const uses = Uses.parse(request.header(RESOURCES_HEADER) || "1");
+    if (!isCallMode(mode) || !uses) {
+      throw errors.badContext(name);
+    }
+    requireValidMode(mode, `'${name}'`, isRegistered(context.xid));
+
+    return {
+      ...context,
+      mode,
+      uses: uses.writes(),
+      shares: mode === "shared" && this.#options.share !== false,
+      mayBeUnused: !WRITING_METHODS.includes(request.method) || selects(this.#options.allowUnused, request),
+      raw: request.raw,
+    };
+  }
+
+  /** Returns the response of the instance that has the request's shared branch, unless that may be this one. */
+  async #forward(request: IncomingRequest<Native>, name: string, { xid, mode, uses, raw }: Admission) {
+    if (mode !== "shared" || !raw || request.header(FORWARDED_HEADER)) {
+      return undefined;
+    }
+
+    const holder = await findHolder(raw, xid, uses);
+    const limits = { deadline: deadlineFor(xid), maxBodyBytes: this.#maxBodyBytes };
+    return holder && forward(name, request.method, raw, holder, limits);
   }
 
   #newStep(request: IncomingRequest<Native>): StepTransaction {

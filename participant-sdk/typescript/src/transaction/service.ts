@@ -3,15 +3,30 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { errors } from "../catalog.js";
 import { MAX_TIMEOUT_MS, warn } from "../client.js";
 import { outside, singleton } from "../context.js";
-import { Deadline } from "../time.js";
+import type { Branch, Database } from "../database/branch.js";
+import { type Outcome, VowError } from "../errors.js";
+import { Deadline, ignore } from "../time.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
-import { type Context, deadlineOf, formatBranches } from "../wire/names.js";
+import {
+  BRANCHES_HEADER,
+  type Context,
+  deadlineOf,
+  FAILED_HEADER,
+  formatBranches,
+  type Preparation,
+  RESOURCES_HEADER,
+  SHARED_PATH,
+} from "../wire/names.js";
 import type { Response } from "../wire/response.js";
 import { Request } from "../wire/transport.js";
-import type { HandlerResult, ServeResult } from "./api.js";
+import { type CallMode, type Use, Uses } from "../wire/uses.js";
+import type { RawRequest, ServeResult } from "./api.js";
 import { isClientError, isSuccess } from "./calls.js";
-import { problem } from "./problem.js";
+import type { ExaminedResult } from "./failures.js";
+import { ownHolder } from "./holders.js";
+import { handlerResponse, problem } from "./problem.js";
 import { resources } from "./resources.js";
+import { SharedBranch } from "./shared.js";
 import { BaseTransaction, WAIT_FINISHED_MS } from "./transaction.js";
 
 const INITIAL_POLL_MS = 5;
@@ -20,45 +35,97 @@ const MAX_POLL_MS = 500;
 /** The requests of registered transactions that this process has served, each until its deadline. */
 const served = singleton("served", () => ({ deadlines: new Map<string, Deadline>(), sizeAfterSweep: 0 }));
 
-/** Ends a request whose handler has responded with a status that rolls back. */
-export class UnsuccessfulStatus extends Error {
-  override name = "UnsuccessfulStatus";
+/** Ends a request whose handler has responded with a failure. The status may be a 2xx. */
+export class FailureResponse extends Error {
+  override name = "FailureResponse";
 
   constructor(readonly status: number) {
-    super(`the handler has responded with ${status}`);
+    super(`the handler has failed with the status ${status}`);
   }
 }
 
-/** The work of one request in its caller's transaction. It ends with the votes of its branches. */
+/** The position of a request in its transaction, and its treatment by the middleware. */
+export interface Admission extends Context {
+  mode: CallMode;
+  /** The resources that the transaction has written. */
+  uses: Uses;
+  /** True if the request's own branches are shared. */
+  shares: boolean;
+  mayBeUnused: boolean;
+  raw: RawRequest | undefined;
+}
+
+/** Returns the deadline of a transaction that has begun elsewhere. A forged xid can have any. */
+export function deadlineFor(xid: string): Deadline {
+  return Deadline.after(Math.min(deadlineOf(xid) - Date.now(), MAX_TIMEOUT_MS));
+}
+
+/** The work of one request in its caller's transaction. It ends with the votes or the enlistments of its branches. */
 export class ServedRequest extends BaseTransaction {
   readonly kind = "service";
   readonly #xid: string;
-  readonly #mayBeUnused: boolean;
+  readonly #admission: Admission;
+
+  /** The entries of the table of shared branches that this request is using. */
+  readonly #entries = new Map<Branch, SharedBranch>();
+  /** The holder for each resource that may get a shared branch. */
+  readonly #holders = new Map<string, Promise<string | undefined>>();
+  /** The shared branches and their receipts, once they are enlisted. */
+  readonly #enlisted: Preparation[] = [];
+  /** The uses of the own branches. */
+  readonly #uses = new Uses();
+
   #isDuplicate = false;
+  /** True if the request has failed with a 2xx. */
+  #hasHiddenFailure = false;
+  /** True if the caller could have continued after the handler's failure, had the SDK not failed to revert its work. */
+  #hasFailedToRevert = false;
 
-  constructor(name: string, { xid, path }: Context, mayBeUnused: boolean) {
-    // A forged xid can have any deadline.
-    super(name, path, Deadline.after(Math.min(deadlineOf(xid) - Date.now(), MAX_TIMEOUT_MS)));
+  constructor(name: string, admission: Admission) {
+    super(name, admission.path, deadlineFor(admission.xid), admission.mode, admission.uses);
 
-    this.#xid = this.knownXid = xid;
-    this.#mayBeUnused = mayBeUnused;
+    this.#xid = this.knownXid = admission.xid;
+    this.#admission = admission;
+  }
+
+  override get branchPath(): string {
+    return this.#admission.shares ? SHARED_PATH : this.path;
   }
 
   /** Runs the handler. Throws its error if it has no response, and the SDK has no error either. */
-  async serve(handle: () => Promise<HandlerResult>): Promise<ServeResult> {
+  async serve(handle: () => Promise<ExaminedResult>): Promise<ServeResult> {
     try {
       await this.span("vow.serve", "prepared", () => this.execute(() => this.#handle(handle)));
     } catch (error) {
-      if (!(error instanceof UnsuccessfulStatus) && !this.failure) {
+      if (!(error instanceof FailureResponse) && !this.failure) {
         throw error;
       }
-      return this.#resultOfFailure(error instanceof UnsuccessfulStatus ? error.status : 500);
+      return this.#resultOfFailure(error instanceof FailureResponse ? error.status : 500);
     }
 
     if (this.callbacks.length > 0) {
-      void outside(() => this.#runCallbacksAfterCommit());
+      void outside(() => this.runCallbacks());
     }
-    return { kind: "handler", branches: formatBranches(this.preparations) };
+    return this.#listingWork(BRANCHES_HEADER, [...this.#enlisted, ...this.preparations]);
+  }
+
+  override async openBranch(database: Database): Promise<Branch> {
+    // A resource that a caller has written in its own branch is not worth a wait. The first statement will be rejected.
+    const { name } = database;
+    if (!this.#admission.shares || this.calls.knownWrite(name) === "w") {
+      return this.branchOn(database);
+    }
+
+    // The key is read first, so that the request never needs two connections at the same time.
+    if (!this.#holders.has(name)) {
+      const { raw } = this.#admission;
+      this.#holders.set(name, Promise.resolve(raw && ownHolder(raw, this.#xid, database)));
+    }
+    await this.#holders.get(name);
+
+    const entry = SharedBranch.find(this.#xid, name);
+    const take = () => this.guard(name, () => this.#takeShared(database));
+    return entry ? entry.whenAvailable(this, take) : take();
   }
 
   async requireXid(): Promise<string> {
@@ -69,13 +136,20 @@ export class ServedRequest extends BaseTransaction {
     return this.#xid;
   }
 
-  override onTransientError(error: unknown, isLockTimeout: boolean): void {
-    this.fail((isLockTimeout ? errors.callWaitedForLock : errors.transient)(this.name, error));
+  override onTransientError(branch: Branch, error: unknown, isLockTimeout: boolean): void {
+    const mayWaitForEarlierCall = isLockTimeout && this.calls.knownWrite(branch.database.name) && !branch.isContinued;
+    this.fail((mayWaitForEarlierCall ? errors.callWaitedForLock : errors.transient)(this.name, error));
   }
 
   protected async complete(): Promise<void> {
-    if (this.branches.length === 0 && this.calls.count === 0 && !this.#mayBeUnused) {
+    if (this.branches.length === 0 && this.calls.count === 0 && !this.#admission.mayBeUnused) {
       throw errors.handlerUnused(this.name);
+    }
+
+    await Promise.all(this.branches.map((branch) => this.#endIfOnlyRead(branch)));
+    if (this.#admission.shares) {
+      await Promise.all(this.branches.map((branch) => branch.keepCall()));
+      return this.#keepShared(this.branches);
     }
 
     await this.prepareBranches();
@@ -88,25 +162,56 @@ export class ServedRequest extends BaseTransaction {
   }
 
   protected async abandon(): Promise<void> {
+    this.#entries.forEach((entry) => entry.remove());
     await this.rollBackBranches();
+    this.#entries.forEach((entry) => entry.release());
 
-    // A Seata caller could ignore the failure, and commit the part of the request that has voted.
+    // A Seata caller could ignore the failure, and commit the part of the request that has voted. It cannot even see a
+    // failure that has a 2xx.
     const mayHaveLeftWork = this.calls.count > 0 || this.branches.some((branch) => branch.hasVoted);
-    if (this.isRegistered && (mayHaveLeftWork || this.#isDuplicate)) {
+    if (this.isRegistered && (mayHaveLeftWork || this.#isDuplicate || this.#hasHiddenFailure)) {
       await this.#refuse();
     }
   }
 
-  async #handle(handle: () => Promise<HandlerResult>): Promise<void> {
+  /** Polls until the commit is visible. The timers keep the process alive, so that it can shut down gracefully. */
+  protected override async outcomeAfterCompletion(): Promise<Outcome> {
+    // Late work may begin long after the deadline.
+    let until = Deadline.after(this.deadline.remainingMs + this.client.outcomeTimeoutMs);
+    let isCommitted = false;
+
+    for (let delay = INITIAL_POLL_MS; !until.hasPassed; delay = Math.min(2 * delay, MAX_POLL_MS)) {
+      await sleep(delay);
+      const request = Request.about(this.#xid, "outcome");
+      const { outcome, verdict, body } = await this.client.coordinator.send(request, until, () => true);
+      if (outcome === "rolled_back") {
+        return outcome;
+      }
+
+      if (outcome === "committed" && !isCommitted) {
+        isCommitted = true;
+        until = Deadline.after(WAIT_FINISHED_MS);
+      }
+      if ((outcome === "committed" && !body.unfinished) || verdict === "forgotten") {
+        break;
+      }
+    }
+
+    if (!isCommitted) {
+      warn(`the work that follows '${this.name}' is dropped, because the outcome of ${this.#xid} is unknown`);
+    }
+    return isCommitted ? "committed" : "unknown";
+  }
+
+  async #handle(handle: () => Promise<ExaminedResult>): Promise<void> {
     this.#isDuplicate = this.isRegistered && !claim(this.#xid + this.path, this.deadline);
     if (this.#isDuplicate) {
       throw this.fail(errors.duplicatePath(this.name));
     }
 
-    const { status, branches } = await handle();
-    if (branches) {
-      this.guard(this.name, () => this.calls.addRelayed(this.name, branches));
-    }
+    const { status, headers, hasFailed } = await handle();
+    this.#hasHiddenFailure = hasFailed;
+    await this.track(this.name, () => this.calls.addRelayed(this.name, headers));
 
     // A client that follows a redirect would take the next response for the success of this request.
     if (status >= 300 && status < 400 && status !== 304) {
@@ -117,23 +222,122 @@ export class ServedRequest extends BaseTransaction {
         ),
       );
     }
-    if (!isSuccess(status)) {
-      throw new UnsuccessfulStatus(status);
+    if (hasFailed || !isSuccess(status)) {
+      await this.#revertShared(status);
+      throw new FailureResponse(status);
     }
   }
 
-  /** A handler may have caught the SDK's error. Its own status stands only if a retry would not change it. */
+  /** Returns the branch that this request already has, or else continues or begins the shared one. */
+  async #takeShared(database: Database): Promise<Branch> {
+    const entry = SharedBranch.find(this.#xid, database.name);
+    let continuation: Promise<void> | undefined;
+
+    const branch = this.branchOn(database, () => {
+      if (!entry && this.calls.knownWrite(database.name)) {
+        throw errors.sharedBranchUnreachable(database.name, "it is in another process, or it has been lost");
+      }
+      if (!entry) {
+        return database.newBranch(this);
+      }
+
+      entry.take(this);
+      this.#entries.set(entry.branch, entry);
+      continuation = entry.branch.continueFor(this);
+      continuation.catch(ignore); // It is awaited below, unless branchOn() throws.
+      return entry.branch;
+    });
+
+    await continuation;
+    return branch;
+  }
+
+  /** Determines the use of a branch, and rolls it back if the commit does not need it. */
+  async #endIfOnlyRead(branch: Branch): Promise<void> {
+    const hasOnlyRead = await branch.hasOnlyRead();
+    this.#uses.set(branch.database.name, { kind: hasOnlyRead ? "r" : "w" });
+
+    // Work that waits for the commit needs a branch, because the initiator sends no commit without any.
+    const awaitsCommit = this.callbacks.length > 0 || this.client.settings.deferLateWork;
+    if (hasOnlyRead && !awaitsCommit) {
+      await branch.rollBack();
+      this.removeBranch(branch);
+    }
+  }
+
+  /** After a failure that the caller may expect, keeps the work of the earlier calls in the shared branches. */
+  async #revertShared(status: number): Promise<void> {
+    if (this.#entries.size === 0 || !this.#mayBeExpected(status)) {
+      return;
+    }
+
+    // A statement that is still running would follow the return to the savepoint, and commit.
+    await this.stopWork();
+    if (!this.#mayBeExpected(status)) {
+      return;
+    }
+
+    try {
+      const continued = [...this.#entries.keys()];
+      await Promise.all(continued.map((branch) => branch.revertCall()));
+      await this.#keepShared(continued);
+    } catch (error) {
+      this.#hasFailedToRevert = true;
+      throw error instanceof VowError ? this.fail(error) : error;
+    }
+  }
+
+  /** Enlists the branches, and leaves them in the table. */
+  async #keepShared(branches: Branch[]): Promise<void> {
+    for (const branch of branches.filter((each) => !this.#entries.has(each))) {
+      this.#entries.set(branch, new SharedBranch(this.#xid, branch, this));
+    }
+    const enlisted = await Promise.all([...this.#entries.values()].map((entry) => entry.enlist(this)));
+
+    for (const { database } of branches) {
+      this.#uses.set(database.name, { kind: "s", holder: await this.#holders.get(database.name) });
+    }
+
+    // Work may have arrived meanwhile. This is the last moment at which it can prevent the commit.
+    if (this.failure) {
+      throw this.failure;
+    }
+
+    this.#enlisted.push(...enlisted.flat());
+    branches.forEach((branch) => this.removeBranch(branch));
+    this.#entries.forEach((entry) => entry.release());
+    this.#entries.clear();
+  }
+
+  /** Returns whether the caller may commit after this failure of the handler, which has then had no effect. */
+  #mayBeExpected(status: number): boolean {
+    const isEligible = isSuccess(status) ? !this.isRegistered : isClientError(status) && status !== 429;
+    return isEligible && !this.failure && this.calls.count === 0;
+  }
+
   #resultOfFailure(status: number): ServeResult {
     const error = this.failure;
-    if (error && !error.retryable && error.code !== errors.serviceFailed.code) {
+    const isOwnError = error && error.code !== errors.serviceFailed.code;
+    if (isOwnError && !error.retryable) {
       warn(`'${this.name}' has failed`, error);
     }
-    if (error && (error.retryable || status >= 500)) {
+
+    // A handler may have caught the SDK's error. Its own response stands only if a retry would not change it. An envelope
+    // with a 2xx usually comes from a handler for all exceptions, which would hide the error's remedy.
+    if (error && (error.retryable || status >= 500 || this.#hasFailedToRevert || (isSuccess(status) && isOwnError))) {
       return problem(error);
     }
 
-    const isExpectedError = isClientError(status) && status !== 429 && !error && this.calls.count === 0;
-    return { kind: "handler", branches: isExpectedError ? formatBranches([]) : undefined };
+    if (!this.#mayBeExpected(status)) {
+      return handlerResponse({ [FAILED_HEADER]: isSuccess(status) ? "0" : undefined });
+    }
+    this.#uses.merge(this.branches.map(({ database }): [string, Use] => [database.name, { kind: "r" }]));
+    return this.#listingWork(isSuccess(status) ? FAILED_HEADER : BRANCHES_HEADER, this.#enlisted);
+  }
+
+  #listingWork(header: string, preparations: Preparation[]): ServeResult {
+    const uses = new Uses(this.calls.received).merge(this.#uses);
+    return handlerResponse({ [header]: formatBranches(preparations), [RESOURCES_HEADER]: uses.format() });
   }
 
   async #refuse(): Promise<void> {
@@ -145,38 +349,6 @@ export class ServedRequest extends BaseTransaction {
     const response = await this.client.coordinator.send(vote, this.deadline.plus(CALL_TIMEOUT_MS), isFinal);
     if (response.verdict !== "rolled_back" || response.body.reason === "preparation_mismatch") {
       warn(`'${this.name}' has failed, but could not roll back ${this.#xid}: ${response.describe()}`);
-    }
-  }
-
-  /** Polls until the commit is visible. The timers keep the process alive, so that it can shut down gracefully. */
-  async #runCallbacksAfterCommit(): Promise<void> {
-    let until = this.deadline.plus(this.client.outcomeTimeoutMs);
-    let isCommitted = false;
-
-    for (let delay = INITIAL_POLL_MS; !until.hasPassed; delay = Math.min(2 * delay, MAX_POLL_MS)) {
-      await sleep(delay);
-      const { outcome, body } = await this.client.coordinator.send(
-        Request.about(this.#xid, "outcome"),
-        until,
-        () => true,
-      );
-      if (outcome === "rolled_back") {
-        return;
-      }
-
-      if (outcome === "committed" && !isCommitted) {
-        isCommitted = true;
-        until = Deadline.after(WAIT_FINISHED_MS);
-      }
-      if (outcome === "committed" && !body.unfinished) {
-        break;
-      }
-    }
-
-    if (isCommitted) {
-      await this.runCallbacks();
-    } else {
-      warn(`the callbacks of '${this.name}' are dropped, because the outcome of ${this.#xid} is unknown`);
     }
   }
 }

@@ -11,16 +11,16 @@
 // The rule is that only one library's transaction is open on a branch at a time. Until it ends, any other BEGIN, write
 // or lock waits, and fails after the lock timeout. Queries run immediately. Some work neither waits nor clearly belongs
 // to the open transaction: a message, a saga, a callback, and a query whose function may write. Such work is counted,
-// and a rollback after it prevents Vow's commit.
+// and a rollback after it prevents Vow's commit. So does a rollback after a call that has left work in another service.
 import { errors } from "../catalog.js";
 import { storage } from "../context.js";
 import { type Branch, type Connection, type Database, LOCK_TIMEOUT_MS } from "../database/branch.js";
 import { localSettings } from "../database/settings.js";
-import { classify, type Modes, type Statement } from "../database/statements.js";
+import { classify, looksLikeRead, type Modes, type Script, type Statement } from "../database/statements.js";
 import { postgresLiteral } from "../database/tables.js";
 import { describe, VowError } from "../errors.js";
 import { ignore, Queue, settlesWithin } from "../time.js";
-import { type BaseTransaction, contextTransaction, type OpenSession } from "./transaction.js";
+import { type BaseTransaction, contextTransaction, type OpenSession, type Savepoint } from "./transaction.js";
 
 const SET_SAVEPOINT = "savepoint vow_app";
 const RELEASE_SAVEPOINT = "release savepoint vow_app";
@@ -32,13 +32,26 @@ class LibraryTransaction implements OpenSession {
   hasSavepoint = false;
   hasWritten = false;
 
-  /** The value of `effects` at each of the library's own savepoints. */
-  readonly effectsAtSavepoint = new Map<string, number>();
   /** The values before SET LOCAL. Releasing a savepoint would keep the new ones. */
   readonly previousSettings = new Map<string, string | null>();
 
   end: () => void = ignore;
   readonly ended = new Promise<void>((resolve) => (this.end = resolve));
+
+  /** The arguments are the numbers of calls and of the application's savepoints at the BEGIN. */
+  constructor(
+    readonly earlierCalls: number,
+    readonly earlierSavepoints: number,
+  ) {}
+}
+
+/** A statement of the application, which has been submitted after this many calls had begun. */
+interface Submission<T> {
+  statement: Script;
+  sql: string;
+  values: unknown;
+  execute: (connection: Connection) => Promise<T>;
+  earlierCalls: number;
 }
 
 /** A connection as a library sees it. All sessions of a transaction on one database share its branch. */
@@ -53,10 +66,17 @@ export class Session {
   #isReadOnly = false;
   #isReleased = false;
 
-  constructor(transaction: BaseTransaction, database: Database) {
+  private constructor(transaction: BaseTransaction, branch: Branch) {
     this.#transaction = transaction;
-    this.#resource = database.name;
-    this.#branch = transaction.guard(database.name, () => transaction.branchOn(database));
+    this.#branch = branch;
+    this.#resource = branch.database.name;
+  }
+
+  static open(transaction: BaseTransaction, database: Database): Promise<Session> {
+    return transaction.track(
+      database.name,
+      async () => new Session(transaction, await transaction.openBranch(database)),
+    );
   }
 
   /** Runs a statement with `execute`, or emulates it and returns undefined. */
@@ -66,7 +86,7 @@ export class Session {
       throw other.fail(errors.earlierSession(this.#resource));
     }
 
-    if (!other && storage.getStore()) {
+    if (!other && storage.getStore() && this.#transaction.isActive) {
       throw this.unsupported(
         "a connection of the transaction in withoutTransaction()",
         "take another one from the pool",
@@ -85,18 +105,17 @@ export class Session {
 
       const statement = classify(sql, this.#branch.database.dialect, this.#resource);
       const nesting = (other === this.#transaction && storage.getStore()?.nesting) || [];
+      const earlierCalls = this.#transaction.calls.count;
       return this.#queue.run(async () => {
         await this.#awaitLockHolders(statement, nesting);
-        return this.#dispatch(statement, sql, values, execute);
+        return this.#dispatch({ statement, sql, values, execute, earlierCalls });
       });
     });
   }
 
   /** Prevents the commit, and returns the error for a feature of the driver that a session lacks. */
   unsupported(feature: string, remedy: string): VowError {
-    return this.#transaction.fail(
-      errors.badOptions(`cannot use ${feature} on ${this.#resource} in a transaction`, remedy),
-    );
+    return unsupported(this.#transaction, this.#resource, feature, remedy);
   }
 
   /** Ends the session. Destroying a connection rolls back its writes, but releasing it with any is a mistake. */
@@ -135,15 +154,11 @@ export class Session {
     }
   }
 
-  async #dispatch<T>(
-    statement: Statement,
-    sql: string,
-    values: unknown,
-    execute: (connection: Connection) => Promise<T>,
-  ) {
+  async #dispatch<T>(submission: Submission<T>): Promise<T | undefined> {
+    const { statement, sql, values, earlierCalls } = submission;
     switch (statement.kind) {
       case "begin":
-        await this.#begin(statement);
+        await this.#begin(statement, earlierCalls);
         return undefined;
       case "set_modes":
         this.#setModes(statement);
@@ -174,12 +189,54 @@ export class Session {
         other.effects++;
       }
     } else if (statement.kind !== "read") {
-      return this.#whenNoSessionIsOpen(() => this.#branch.run(sql, execute));
+      return this.#whenNoSessionIsOpen(() => this.#execute(submission));
+    }
+    return this.#execute(submission);
+  }
+
+  #execute<T>({ statement, sql, execute, earlierCalls }: Submission<T>): Promise<T> {
+    this.#transaction.calls.requireUsable(this.#branch);
+    if (looksLikeRead(statement)) {
+      this.#branch.noteRead(sql);
+    } else {
+      this.#branch.noteWrite();
+    }
+
+    for (const part of statement.parts ?? [statement]) {
+      this.#followSavepoints(part, earlierCalls);
     }
     return this.#branch.run(sql, execute);
   }
 
-  async #begin(modes: Modes): Promise<void> {
+  /** Keeps the list of the application's savepoints. A name denotes the latest savepoint that has it. */
+  #followSavepoints(statement: Statement, earlierCalls: number): void {
+    if (!("name" in statement)) {
+      return;
+    }
+
+    const savepoints = this.#savepoints;
+    const effects = this.#open?.effects ?? 0;
+    const index = savepoints.findLastIndex(({ name }) => name === statement.name);
+
+    if (statement.kind === "savepoint") {
+      savepoints.push({ name: statement.name, effects, calls: earlierCalls });
+    } else if (statement.kind === "rollback_to") {
+      this.#requireNoEffects(effects - (savepoints[index]?.effects ?? 0));
+      this.#transaction.calls.revertAfter(savepoints[index]?.calls ?? 0);
+    }
+
+    if (statement.kind !== "savepoint" && index >= 0) {
+      savepoints.splice(statement.kind === "release" ? index : index + 1);
+    }
+  }
+
+  get #savepoints(): Savepoint[] {
+    const savepoints = this.#transaction.savepoints.get(this.#branch) ?? [];
+    this.#transaction.savepoints.set(this.#branch, savepoints);
+    return savepoints;
+  }
+
+  async #begin(modes: Modes, earlierCalls: number): Promise<void> {
     if (this.#open) {
       throw errors.badOptions(`a second BEGIN on one connection to ${this.#resource}`, "use a savepoint instead");
     }
@@ -187,7 +244,7 @@ export class Session {
     this.#hasEverBegun = true;
     this.#setModes(modes);
     await this.#whenNoSessionIsOpen(() => {
-      this.#open = new LibraryTransaction();
+      this.#open = new LibraryTransaction(earlierCalls, this.#savepoints.length);
       this.#transaction.openSessions.set(this.#branch, this.#open);
     });
   }
@@ -218,15 +275,12 @@ export class Session {
 
     // The savepoint waits for the first statement, because SET TRANSACTION may still choose the branch's level.
     if (!open.hasSavepoint) {
+      this.#transaction.calls.requireUsable(this.#branch);
       await this.#branch.execute(SET_SAVEPOINT);
       open.hasSavepoint = true;
     }
 
-    if (statement.kind === "savepoint") {
-      open.effectsAtSavepoint.set(statement.name, open.effects);
-    } else if (statement.kind === "rollback_to") {
-      this.#requireNoEffects(open.effects - (open.effectsAtSavepoint.get(statement.name) ?? 0));
-    } else if (["set", "lock", "other"].includes(statement.kind) && this.#branch.database.dialect === "postgres") {
+    if (["set", "lock", "other"].includes(statement.kind) && this.#branch.database.dialect === "postgres") {
       await this.#saveSettings(open, localSettings(sql, values));
     }
   }
@@ -253,6 +307,7 @@ export class Session {
     try {
       if (kind === "rollback") {
         this.#requireNoEffects(open.effects);
+        this.#transaction.calls.revertAfter(open.earlierCalls);
       }
       if (open.hasSavepoint && this.#transaction.isActive) {
         const before = kind === "commit" ? restoreSettings(open) : [RETURN_TO_SAVEPOINT];
@@ -265,6 +320,7 @@ export class Session {
         throw cause;
       }
     } finally {
+      this.#savepoints.splice(open.earlierSavepoints);
       this.#transaction.openSessions.delete(this.#branch);
       open.end();
     }
@@ -292,6 +348,11 @@ export class Session {
     }
     return action();
   }
+}
+
+/** Prevents the commit, and returns the error for a feature of the driver that a transaction lacks. */
+export function unsupported(transaction: BaseTransaction, resource: string, feature: string, remedy: string): VowError {
+  return transaction.fail(errors.badOptions(`cannot use ${feature} on ${resource} in a transaction`, remedy));
 }
 
 function restoreSettings({ previousSettings }: LibraryTransaction): string[] {

@@ -15,10 +15,11 @@ import { type StepRow, Tables } from "../database/tables.js";
 import { VowError } from "../errors.js";
 import { Deadline } from "../time.js";
 import { ROOT_PATH, type Step } from "../wire/names.js";
-import type { HandlerResult, ServeResult } from "./api.js";
+import type { ServeResult } from "./api.js";
 import { isSuccess } from "./calls.js";
-import { problem } from "./problem.js";
-import { UnsuccessfulStatus } from "./service.js";
+import type { ExaminedResult } from "./failures.js";
+import { handlerResponse, problem } from "./problem.js";
+import { FailureResponse } from "./service.js";
 import { BaseTransaction } from "./transaction.js";
 
 const REFUSALS = [402, 422];
@@ -32,6 +33,8 @@ export class StepTransaction extends BaseTransaction {
   readonly #step: Step;
   readonly #branch: Branch;
   readonly #tables: Tables;
+  /** The response for a failure with a 2xx, which the coordinator would take for a success. */
+  #replacement: ServeResult | undefined;
 
   /** `isManual` is true for a compensation that an operator has requested. */
   constructor(
@@ -43,12 +46,12 @@ export class StepTransaction extends BaseTransaction {
 
     this.#step = step;
     this.requireIsolation("read committed");
-    this.#branch = super.branchOn(database);
+    this.#branch = this.branchOn(database);
     this.#tables = new Tables(this.#branch);
   }
 
   /** After an error of the SDK, the status is 500, so that the coordinator repeats the request. */
-  async serve(handle: () => Promise<HandlerResult>): Promise<ServeResult> {
+  async serve(handle: () => Promise<ExaminedResult>): Promise<ServeResult> {
     const outcome = this.#step.isCompensation ? "compensated" : "completed";
     try {
       const run = () => this.execute(async () => (await this.#storedResponse()) ?? (await this.#handle(handle)));
@@ -60,14 +63,14 @@ export class StepTransaction extends BaseTransaction {
         warn(`the saga step '${this.name}' has failed`, this.failure);
         return problem(this.failure, 500);
       }
-      if (error instanceof UnsuccessfulStatus) {
-        return { kind: "handler" };
+      if (error instanceof FailureResponse) {
+        return this.#replacement ?? handlerResponse();
       }
       throw error;
     }
   }
 
-  override branchOn(database: Database): Branch {
+  override async openBranch(database: Database): Promise<Branch> {
     if (database !== this.#branch.database) {
       throw errors.otherDatabase(database.name, this.#branch.database.name);
     }
@@ -122,11 +125,16 @@ export class StepTransaction extends BaseTransaction {
     return isNew || hasNewKey ? undefined : json(Number(payload.subarray(0, 3).toString()), payload.subarray(3));
   }
 
-  async #handle(handle: () => Promise<HandlerResult>): Promise<ServeResult> {
-    const { status, body } = await handle();
+  async #handle(handle: () => Promise<ExaminedResult>): Promise<ServeResult> {
+    const { status, body, hasFailed } = await handle();
+    if (hasFailed) {
+      this.#replacement = { kind: "replacement", status: 500, headers: {}, body };
+      throw new FailureResponse(status);
+    }
+
     const isRefusal = !this.#step.isCompensation && REFUSALS.includes(status);
     if (!isRefusal && (!isSuccess(status) || status === 202)) {
-      throw new UnsuccessfulStatus(status);
+      throw new FailureResponse(status);
     }
 
     // End the work first. A late statement of the handler would follow the return to the savepoint, and commit.
@@ -143,7 +151,7 @@ export class StepTransaction extends BaseTransaction {
         await this.#tables.setStep(this.#step, isRefusal ? "cancelled" : "committed", response);
       }
     });
-    return { kind: "handler" };
+    return handlerResponse();
   }
 
   async #withRow<T>(access: () => Promise<T>): Promise<T> {

@@ -6,13 +6,14 @@ import { client, warn } from "../client.js";
 import { storage, within } from "../context.js";
 import type { Branch, Database, Owner } from "../database/branch.js";
 import { isStricter, type Isolation } from "../database/statements.js";
-import { VowError } from "../errors.js";
-import type { Deadline } from "../time.js";
+import { type Outcome, VowError } from "../errors.js";
+import { type Deadline, ignore } from "../time.js";
 import { traced } from "../tracing.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
 import { formatLabels, isRegistered, type Labels, type Preparation } from "../wire/names.js";
 import type { Response } from "../wire/response.js";
 import { Request } from "../wire/transport.js";
+import { type CallMode, Uses } from "../wire/uses.js";
 import type { CallOptions, CallResult, Transaction } from "./api.js";
 import { Calls } from "./calls.js";
 
@@ -23,7 +24,8 @@ export const WAIT_FINISHED_MS = 5000;
  *   active --the work returns--> ending --complete()--> finished
  *      \--------the work or complete() throws--------> finished, and then abandon()
  *
- * Only an active transaction takes work. Work that arrives while it is ending still prevents the commit, if it can.
+ * Only an active transaction takes work. Any other work is late. It either waits for the outcome, or fails, and then still
+ * prevents the commit if it can.
  */
 type State = "active" | "ending" | "finished";
 
@@ -34,17 +36,24 @@ export interface OpenSession {
   effects: number;
 }
 
+/** A savepoint of the application, and the counts at the time at which it was set. */
+export interface Savepoint {
+  readonly name: string;
+  readonly effects: number;
+  readonly calls: number;
+}
+
 /** The common part of an initiator's attempt, a served request and a saga step. */
 export abstract class BaseTransaction implements Transaction, Owner {
   abstract readonly kind: "initiator" | "service" | "step";
   readonly client = client();
-  readonly calls = new Calls(this);
+  readonly calls: Calls;
   /** Each branch has at most one, because they share its savepoint. */
   readonly openSessions = new Map<Branch, OpenSession>();
+  /** The savepoints that the application has set in each branch, the oldest first. */
+  readonly savepoints = new Map<Branch, Savepoint[]>();
   /** The ends of the running nested functions that have locked rows. */
   readonly lockHolders = new Set<Promise<void>>();
-  /** True if another attempt would find its input consumed. */
-  hasReadRequestBody = false;
   /** The xid, once it is known. */
   knownXid: string | undefined;
 
@@ -59,11 +68,42 @@ export abstract class BaseTransaction implements Transaction, Owner {
   readonly #branches = new Map<string, Branch>();
   readonly #running: string[] = [];
 
+  #onFinished: (hasCompleted: boolean) => void = ignore;
+  readonly #finished = new Promise<boolean>((resolve) => (this.#onFinished = resolve));
+  #isWorkForgotten = false;
+  #outcome: Promise<Outcome> | undefined;
+  #isVisible = false;
+  #hasLoggedLateWork = false;
+
+  /** `inherited` has the uses that the request of a called service lists. */
   constructor(
     readonly name: string,
     readonly path: string,
     readonly deadline: Deadline,
-  ) {}
+    mode: CallMode = "single",
+    inherited = new Uses(),
+  ) {
+    this.calls = new Calls(this, mode, inherited);
+  }
+
+  get branchPath(): string {
+    return this.path;
+  }
+
+  /** The branches that have had a statement. */
+  get branches(): Branch[] {
+    return [...this.#branches.values()].filter((branch) => branch.isUsed);
+  }
+
+  /** Whether new work in this context has to call `awaitCommit()`, instead of joining the transaction. */
+  get defersWork(): boolean {
+    return !this.isActive && Boolean(this.client.settings.deferLateWork);
+  }
+
+  /** Whether new work in this context runs as if it had no transaction. */
+  get hasReleasedWork(): boolean {
+    return this.defersWork && this.#isVisible;
+  }
 
   get isActive(): boolean {
     return this.#state === "active";
@@ -103,7 +143,24 @@ export abstract class BaseTransaction implements Transaction, Owner {
   /** The callback keeps the other asynchronous contexts of its registration, such as the application's tenant. */
   afterCommit(callback: () => unknown): void {
     this.guard("afterCommit()", () => this.addEffect());
+    this.addCallback(callback);
+  }
+
+  /** Adds a callback that no rollback to a savepoint concerns. */
+  addCallback(callback: () => unknown): void {
     this.callbacks.push(AsyncResource.bind(() => within(undefined, callback)));
+  }
+
+  /** Waits for the outcome of this process's work. It is "committed" only once the writes are visible. */
+  outcome(): Promise<Outcome> {
+    return (this.#outcome ??= within(undefined, () => this.#findOutcome()));
+  }
+
+  /** Makes late work wait until the commit is visible. Throws after any other outcome. */
+  async awaitCommit(subject: string): Promise<void> {
+    if ((await this.outcome()) !== "committed") {
+      throw this.#logLateWork(errors.lateWorkNotCommitted(subject, this.name));
+    }
   }
 
   /** Prevents the commit, and makes this error the result unless there is an earlier one. Returns the error. */
@@ -124,7 +181,8 @@ export abstract class BaseTransaction implements Transaction, Owner {
   guard<T>(subject: string, action: () => T): T {
     try {
       if (!this.isActive) {
-        throw errors.transactionFinished(subject);
+        // Work that could be deferred does not get here, so the option is no remedy if it is set.
+        throw this.#logLateWork((this.defersWork ? errors.transactionFinished : errors.lateWork)(subject));
       }
       return action();
     } catch (error) {
@@ -151,13 +209,17 @@ export abstract class BaseTransaction implements Transaction, Owner {
     }
   }
 
-  /** Returns the branch on the database, which takes a connection at its first statement. */
-  branchOn(database: Database): Branch {
+  /** Returns the branch on the database. A new one takes a connection at its first statement. */
+  async openBranch(database: Database): Promise<Branch> {
+    return this.branchOn(database);
+  }
+
+  protected branchOn(database: Database, create = () => database.newBranch(this)): Branch {
     let branch = this.#branches.get(database.name);
     if (!branch) {
-      branch = database.newBranch(this);
-      branch.requireIsolation(this.#isolation);
+      branch = create();
       this.#branches.set(database.name, branch);
+      branch.requireIsolation(this.#isolation);
     }
 
     if (branch.database !== database) {
@@ -190,7 +252,7 @@ export abstract class BaseTransaction implements Transaction, Owner {
     }
   }
 
-  onTransientError(error: unknown, _isLockTimeout: boolean): void {
+  onTransientError(_branch: Branch, error: unknown, _isLockTimeout: boolean): void {
     this.fail(errors.transient(this.name, error));
   }
 
@@ -203,14 +265,19 @@ export abstract class BaseTransaction implements Transaction, Owner {
   /** Rolls back the work, or reports the failure to the other parties. It never fails. */
   protected abstract abandon(): Promise<void>;
 
-  /** The branches that have had a statement. */
-  protected get branches(): Branch[] {
-    return [...this.#branches.values()].filter((branch) => branch.isUsed);
+  /** Returns the outcome after complete() has succeeded. */
+  protected async outcomeAfterCompletion(): Promise<Outcome> {
+    return "committed";
   }
 
   /** The own branches and those of all responses, each once. */
   protected get preparations(): Preparation[] {
     return [...this.branches.map((branch) => branch.preparation), ...this.calls.preparations];
+  }
+
+  /** Leaves a branch to its next owner, or forgets one that has finished. */
+  protected removeBranch(branch: Branch): void {
+    this.#branches.delete(branch.database.name);
   }
 
   /** Runs the work in this transaction, and completes it. If either throws, it abandons the transaction and rethrows. */
@@ -221,10 +288,12 @@ export abstract class BaseTransaction implements Transaction, Owner {
       await this.endWork();
       await within(undefined, () => this.#complete());
       this.#state = "finished";
+      this.#onFinished(true);
       return result;
     } catch (error) {
       this.#state = "finished";
       await within(undefined, () => this.abandon());
+      this.#onFinished(false);
       throw error;
     } finally {
       clearTimeout(timer);
@@ -233,14 +302,10 @@ export abstract class BaseTransaction implements Transaction, Owner {
 
   /** Rejects further work. Throws unless all work has finished, and nothing prevents the commit. */
   protected async endWork(): Promise<void> {
-    await nextIteration(); // Work that was not awaited may need several microtasks to reach the pool.
-    this.#state = "ending";
+    await this.stopWork();
 
-    const [running] = this.#running;
     const [branchWithOpenSession] = this.openSessions.keys();
-    if (running) {
-      this.fail(errors.notAwaited(this.name, running));
-    } else if (branchWithOpenSession) {
+    if (branchWithOpenSession) {
       this.fail(errors.uncommittedWrites(branchWithOpenSession.database.name));
     } else if (this.#obstacle) {
       this.fail(this.#obstacle);
@@ -251,10 +316,22 @@ export abstract class BaseTransaction implements Transaction, Owner {
     }
   }
 
+  /** Rejects further work. Any that is still running fails the transaction. */
+  protected async stopWork(): Promise<void> {
+    await nextIteration(); // Work that was not awaited may need several microtasks to reach the pool.
+    this.#state = "ending";
+
+    const [running] = this.#running;
+    if (running) {
+      this.fail(errors.notAwaited(this.name, running));
+    }
+  }
+
   /** Forgets the callbacks and the obstacle to the commit, because the work is about to be reverted. */
   protected forgetWork(): void {
     this.callbacks.length = 0;
     this.#obstacle = undefined;
+    this.#isWorkForgotten = true;
   }
 
   /** Prepares all branches concurrently. */
@@ -305,7 +382,12 @@ export abstract class BaseTransaction implements Transaction, Owner {
     return response;
   }
 
+  /** Waits for the outcome, and runs the callbacks after a commit. */
   protected async runCallbacks(): Promise<void> {
+    if ((await this.outcome()) !== "committed") {
+      return;
+    }
+
     for (const callback of this.callbacks) {
       await callback().catch((error: unknown) =>
         warn(`a callback of '${this.name}' has failed after the commit`, error),
@@ -330,6 +412,26 @@ export abstract class BaseTransaction implements Transaction, Owner {
     }
   }
 
+  async #findOutcome(): Promise<Outcome> {
+    const hasCompleted = await this.#finished;
+    if (!hasCompleted || this.#isWorkForgotten) {
+      return this.#failure?.outcome === "unknown" ? "unknown" : "rolled_back";
+    }
+
+    const outcome = await this.outcomeAfterCompletion();
+    this.#isVisible = outcome === "committed";
+    return outcome;
+  }
+
+  /** The application often drops the error of a listener, while the transaction commits. Returns the error. */
+  #logLateWork(error: VowError): VowError {
+    if (!this.#hasLoggedLateWork) {
+      this.#hasLoggedLateWork = true;
+      warn(`work that has outlived '${this.name}' has failed`, error);
+    }
+    return error;
+  }
+
   #expiry(): VowError {
     const running = this.#running.at(-1);
     return errors.transactionExpired(this.name, running ? `, and was waiting for ${running}` : "");
@@ -343,7 +445,22 @@ export abstract class BaseTransaction implements Transaction, Owner {
   }
 }
 
-/** Returns the transaction of this context, even if it has finished. */
+/** Returns the transaction of this context, even if it has finished, unless it has released its late work. */
 export function contextTransaction(): BaseTransaction | undefined {
-  return storage.getStore()?.transaction as BaseTransaction | undefined;
+  const transaction = storage.getStore()?.transaction as BaseTransaction | undefined;
+  return transaction?.hasReleasedWork ? undefined : transaction;
+}
+
+/** Begins new work in the transaction of this context. Deferred work first waits for the commit, and then has none. */
+export async function inContext<T>(
+  subject: string,
+  work: (transaction: BaseTransaction | undefined) => T | Promise<T>,
+): Promise<T> {
+  const transaction = contextTransaction();
+  if (!transaction?.defersWork) {
+    return work(transaction);
+  }
+
+  await transaction.awaitCommit(subject);
+  return work(undefined);
 }

@@ -6,7 +6,7 @@ import { Response } from "./response.js";
 import type { Endpoint, Request, Transport } from "./transport.js";
 
 export const CALL_TIMEOUT_MS = 2000;
-const PAUSE_MS = 50;
+export const PAUSE_MS = 50;
 
 /** First requests fail from `failsFrom` on. Without a further failed attempt, the outage `ends`. */
 interface Outage {
@@ -49,7 +49,7 @@ export class Coordinator {
       }
 
       if (!hasFailed || attempts % this.#routes.length === 0) {
-        await sleep(PAUSE_MS);
+        await sleep(PAUSE_MS, undefined, { ref: request.keepsProcessAlive });
       }
     }
   }

@@ -4,9 +4,14 @@ import { createHash, randomBytes, randomInt } from "node:crypto";
 import { errors } from "../catalog.js";
 
 export const ROOT_PATH = "0".repeat(16);
+export const SHARED_PATH = "f".repeat(16);
 export const XID = /^[0-9a-v]{40}$/;
 export const RESOURCE = /^[A-Za-z0-9._-]{1,64}$/;
 export const BRANCHES_HEADER = "vow-branches";
+export const FAILED_HEADER = "vow-failed";
+export const FORWARDED_HEADER = "vow-forwarded";
+export const MODE_HEADER = "vow-calls";
+export const RESOURCES_HEADER = "vow-resources";
 export const PROBLEM_TYPE = "application/problem+json";
 
 const NONCE_LIMIT = 2 ** 40;
@@ -55,8 +60,17 @@ export function callPath(path: string, index: number): string {
   return sha256(`${path}.${index}`).slice(0, 16);
 }
 
+export function branchName(path: string, resource: string): string {
+  return sha256(`${path}.${resource}`).slice(0, 10);
+}
+
 export function newPreparation(path: string, resource: string): Preparation {
-  return { branch: sha256(`${path}.${resource}`).slice(0, 10), nonce: randomInt(1, NONCE_LIMIT) };
+  return { branch: branchName(path, resource), nonce: randomInt(1, NONCE_LIMIT) };
+}
+
+/** Returns whether the branch is a TCC try, whose writes are visible until it is cancelled. */
+export function isTcc({ branch }: Preparation): boolean {
+  return branch.startsWith("-");
 }
 
 export function preparedName(xid: string, { branch, nonce }: Preparation): string {

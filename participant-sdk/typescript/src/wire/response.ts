@@ -1,5 +1,6 @@
 import { errors, verdictCodes } from "../catalog.js";
 import { define, type Outcome, type VowError } from "../errors.js";
+import type { Preparation } from "./names.js";
 
 const REJECTIONS = ["overloaded", "invalid", "denied", "wrong_cluster"] as const;
 const VERDICTS = [
@@ -29,6 +30,17 @@ export interface Body {
   state?: string;
   result?: unknown;
   result_error?: string;
+  session?: string;
+  supports_stateless_sharing?: boolean;
+  commands?: Command[];
+}
+
+/** An element of the response to a poll. */
+export interface Command {
+  action: string;
+  xid: string;
+  resource: string;
+  preparation: Preparation;
 }
 
 const REJECTED = "the coordinator rejected '{}': {}";

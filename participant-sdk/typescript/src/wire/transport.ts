@@ -29,10 +29,14 @@ export interface Credentials {
   keyFile?: string;
 }
 
+type Action = "commit" | "rollback" | "votes" | "enlistments" | "outcome";
+
 /** A request to the coordinator. It is safe to repeat unchanged. */
 export class Request {
   /** The number of attempts that may have taken effect without a response that says so. */
   attemptsInDoubt = 0;
+  keepsProcessAlive = true;
+  method: "GET" | "POST" | "DELETE";
   readonly body: string | undefined;
 
   /** A request without a body is a GET. The node may hold the request for `waitMs`. */
@@ -41,11 +45,24 @@ export class Request {
     body?: object,
     readonly waitMs = 0,
   ) {
+    this.method = body ? "POST" : "GET";
     this.body = body && JSON.stringify(body);
   }
 
-  static about(xid: string, action: "commit" | "rollback" | "votes" | "outcome", body?: object, waitMs = 0): Request {
+  static about(xid: string, action: Action, body?: object, waitMs = 0): Request {
     return new Request(`/v1/transactions/${xid}/${action}`, body, waitMs);
+  }
+
+  static toDelete(path: string): Request {
+    const request = new Request(path);
+    request.method = "DELETE";
+    return request;
+  }
+
+  /** Lets the process exit while the request is in flight. */
+  inBackground(): this {
+    this.keepsProcessAlive = false;
+    return this;
   }
 }
 
@@ -89,7 +106,7 @@ export class Transport {
       agent: this.#agent,
       host: endpoint.host.replace(/^\[|\]$/g, ""),
       port: endpoint.port,
-      method: request.body === undefined ? "GET" : "POST",
+      method: request.method,
       path: request.path,
       headers: mayForward ? this.#headers : { ...this.#headers, "Vow-Member": "self" },
     };
@@ -102,6 +119,10 @@ export class Transport {
       const timer = setTimeout(() => outgoing.destroy(new Error("the request has timed out")), timeoutMs);
       outgoing.on("close", () => clearTimeout(timer));
       outgoing.on("finish", () => request.attemptsInDoubt++);
+      if (!request.keepsProcessAlive) {
+        timer.unref();
+        outgoing.on("socket", (socket) => socket.unref());
+      }
 
       // The node may have closed an idle connection while this process was frozen, which says nothing about the node.
       outgoing.on("error", (error: NodeJS.ErrnoException) => {
