@@ -7,6 +7,8 @@ source tools/dev/maven.sh
 source tools/dev/languages.sh
 # shellcheck source=tools/dev/kafka.sh
 source tools/dev/kafka.sh
+# shellcheck source=tools/dev/previous_release.sh
+source tools/dev/previous_release.sh
 
 # Runs a step that counts as one test if it fails.
 required_step() { step "$@" || { tests_failed=$((tests_failed + 1)) && false; }; } # NAME COMMAND...
@@ -24,8 +26,9 @@ run_client_suites() { # ARGUMENT...
 # Returns whether a test in `selected_tests` matches, so that a filtered run builds only the programs that it needs.
 selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
 selects_sdk() { selects "^(mixed|messages)\.|^conformance\.[a-z_.]+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
-selects_java_program() { selects '^conformance\.stateless\.[a-z_]+\.\w+Java\.' || selects_upstream Pgjdbc; }
-selects_typescript() { selects '^(typescript_sdk\.|conformance\.stateless\.[a-z_]+\.\w+Typescript\.)' || selects_guide Typescript; }
+selects_stateless() { selects "^conformance\.([a-z_.]+\.\w+$1|equivalence\.programs_test\.AllLanguages)\."; } # NAME_IN_SDKS_PY
+selects_java_program() { selects_stateless Java || selects_upstream Pgjdbc; }
+selects_typescript() { selects '^typescript_sdk\.' || selects_stateless Typescript || selects_guide Typescript; }
 selects_guide() { selects "^guide\.examples_test\.$1\."; } # LANGUAGE
 selects_upstream() { selects "^upstream\.projects_test\.($1)\."; } # CLASSES
 selects_kafka() { [ "$1" != quick ] && selects '^messages\.kafka_test\.'; } # TEST_PRESET
@@ -84,6 +87,11 @@ test_clients() { # dev|quick|release FILTER
     required_step "build the Java SDK" build_java_programs vow-conformance vow-tests || return 0
   elif selects_java_program; then
     required_step "build the Java SDK" build_java_programs vow-conformance || return 0
+  fi
+  if [ "$1" != quick ] && selects '^conformance\.equivalence\.programs_test\.PreviousRelease\.'; then
+    need_python_sdk test
+    need_go
+    need_previous_programs
   fi
   if selects '^chaos\.locks\.'; then
     need_go

@@ -96,7 +96,7 @@ def main():
     if options.print_needs:
         print(options.workload, *(sdk.name.lower() for sdk in options.sdks), *options.databases,
               *(["java", "typescript"] if options.agents or options.workload == "upgrade" else []),
-              *(["partitions"] if options.partitions else []))
+              *(["partitions"] if options.partitions else []), *(["haproxy"] if options.shared else []))
         return 0
 
     if options.partitions:

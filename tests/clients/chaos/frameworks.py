@@ -11,6 +11,7 @@ import socket
 import time
 from dataclasses import dataclass
 
+from chaos.haproxy import Haproxy, servers_at
 from conformance.branches import JSON
 from conformance.program import inherited_environment
 from conformance.sdks import CPP, GO, PYTHON, Sdk
@@ -47,19 +48,6 @@ FRAMEWORKS = (
 )
 
 # The HTTP proxy repeats every request that fails or takes longer than a lock timeout, even a POST that is still running.
-HAPROXY_DEFAULTS = """\
-global
-    maxconn 2000
-    log stdout format raw local0
-defaults
-    log global
-    log-format "%b retries=%rc"
-    balance roundrobin
-    retries 2
-    option redispatch
-    timeout connect 1s
-    timeout client 60s
-"""
 HAPROXY_SERVICE = """\
 listen {name}-http
     mode http
@@ -271,20 +259,8 @@ def send_rejected_transfer(port, rivals):
     return int(worker[1])
 
 
-class Proxy:
-    """HAProxy, with a retrying HTTP proxy and a TCP balancer for each service."""
-
-    def __init__(self, sandbox, services):
-        sections = [HAPROXY_DEFAULTS]
-        for service in services:
-            servers = "\n".join(f"    server port{port} 127.0.0.1:{port}" for port in service.ports)
-            sections.append(HAPROXY_SERVICE.format(name=service.name, proxy_port=service.proxy_port,
-                                                   balancer_port=service.balancer_port, servers=servers))
-
-        settings = sandbox.directory() / "haproxy.cfg"
-        settings.write_text("".join(sections))
-        self._process = sandbox.spawn("haproxy", ["/usr/sbin/haproxy", "-db", "-f", settings])
-        self._process.wait_for_port(services[0].balancer_port)
-
-    def retried_requests(self):
-        return len(re.findall(r"-http retries=\+?[1-9]", self._process.log.read_text()))
+def start_proxy(sandbox, services):
+    """Starts a retrying HTTP proxy and a TCP balancer for each service."""
+    sections = [HAPROXY_SERVICE.format(name=service.name, proxy_port=service.proxy_port, balancer_port=service.balancer_port,
+                                       servers=servers_at(service.ports)) for service in services]
+    return Haproxy(sandbox, sections, services[0].balancer_port)

@@ -93,6 +93,7 @@ def parse_options(arguments=None):
     add_list(parser, "--sdks", {sdk.name.lower(): sdk for sdk in SDKS})
     add_list(parser, "--databases", {name: name for name in (*DATABASES, "patroni")}, default=DATABASES)
     parser.add_argument("--agents", action="store_true")
+    parser.add_argument("--shared", action="store_true")
     parser.add_argument("--partitions", action="store_true")
     parser.add_argument("--callers", type=int, default=6)
     parser.add_argument("--rate", type=float, default=math.inf)
@@ -119,6 +120,8 @@ def parse_options(arguments=None):
         parser.error("only the workload snapshots takes snapshots")
     if options.agents and (options.workload not in ("bank", "languages") or not set(options.databases) & set(AGENT_DATABASES)):
         parser.error("--agents needs the workload bank, and one of the databases postgres, mysql and patroni")
+    if options.shared and options.workload != "languages":
+        parser.error("--shared needs the workload languages")
     if options.partitions and options.workload not in PARTITIONED_WORKLOADS:
         parser.error(f"--partitions needs one of the workloads {', '.join(PARTITIONED_WORKLOADS)}")
     requested = options.faults

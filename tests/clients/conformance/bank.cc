@@ -58,7 +58,8 @@ std::string error_response(const std::exception& cause) {
   return to_json({{"outcome", outcomes[static_cast<int>(details.outcome)]},
                   {"code", details.code},
                   {"remedy", details.remedy},
-                  {"message", cause.what()}});
+                  {"message", cause.what()},
+                  {"retryable", details.retryable}});
 }
 
 void execute(pqxx::dbtransaction& db, const std::string& sql) { db.exec(sql); }
@@ -184,19 +185,22 @@ std::string run_saga(vow::saga& saga, const std::string& input) {
   return '[' + outputs + ']';
 }
 
-// The keep-alive connections of one transaction to the sticky host, by port.
-using Sessions = std::map<std::uint16_t, Poco::Net::HTTPClientSession>;
+// The connections of one transaction or request, by host and port.
+using Sessions = std::map<std::string, Poco::Net::HTTPClientSession>;
 
-void call_service(vow::tx& tx, const Object& call, Sessions& sticky) {
+vow::call_mode parse_call_mode(const std::string& name) {
+  if (name == "shared") return vow::call_mode::shared;
+  return name == "separate" ? vow::call_mode::separate : vow::call_mode::single;
+}
+
+void call_service(vow::tx& tx, const Object& call, Sessions& sessions) {
   const Poco::URI url(text(call, "url"));
-  const bool is_sticky = url.getHost() == "127.0.0.2";
-  Sessions single_use;
-  Sessions& sessions = is_sticky ? sticky : single_use;
-  auto& session = sessions.try_emplace(url.getPort(), url.getHost(), url.getPort()).first->second;
-  session.setKeepAlive(is_sticky);
+  auto& session = sessions.try_emplace(url.getAuthority(), url.getHost(), url.getPort()).first->second;
 
   vow::poco::send_options options;
   options.seata = call.optValue("seata", false) || url.getHost() == "127.0.0.3";
+  if (url.getHost() == "127.0.0.2") options.mode = vow::call_mode::shared;
+  if (url.getHost() == "127.0.0.4") options.mode = vow::call_mode::separate;
   if (const auto expected = call.getArray("expect")) {
     for (const Var& status : *expected) options.expect.push_back(status.convert<int>());
   }
@@ -246,8 +250,8 @@ class Bank {
     const auto handler = [&](vow::tx& tx) {
       const int status = work.optValue("status", 200);
       try {
-        Sessions sticky;
-        perform(tx, work, sticky);
+        Sessions sessions;
+        perform(tx, work, sessions);
       } catch (const std::exception& cause) {
         if (work.optValue("catch", false)) throw vow::poco::http_error(status, cause.what());
         throw;
@@ -257,8 +261,10 @@ class Bank {
     };
 
     const std::string& path = request.getURI();
-    vow::poco::serve(client_, "transfer", request, response, handler,
-                     {.share = path == "/serve/shared", .allow_unused = path == "/serve/unused"});
+    vow::run_options options{.allow_unused = path == "/serve/unused"};
+    if (path == "/serve/shared") options.share = true;
+    if (path == "/serve/unshared") options.share = false;
+    vow::poco::serve(client_, "transfer", request, response, handler, options);
   }
 
   // Returns the response to any request other than those to /serve.
@@ -284,11 +290,11 @@ class Bank {
     const char* list;
   };
 
-  void perform(vow::tx& tx, const Object& work, Sessions& sticky) {
+  void perform(vow::tx& tx, const Object& work, Sessions& sessions) {
     if (const auto locked = work.getObject("locked")) {
       const vow::lock held = client_.lock(text(*locked, "name"));
       if (locked->optValue("fence", false)) resource_->fence(tx, held);
-      perform(tx, *locked->getObject("work"), sticky);
+      perform(tx, *locked->getObject("work"), sessions);
     }
 
     try {
@@ -306,26 +312,26 @@ class Bank {
     } catch (const vow::error&) {  // The SDK must prevent the commit by itself.
     }
 
-    if (const auto call = work.getObject("call")) call_service(tx, *call, sticky);
-    if (const auto next = work.getObject("then")) perform(tx, *next, sticky);
+    if (const auto call = work.getObject("call")) call_service(tx, *call, sessions);
+    if (const auto next = work.getObject("then")) perform(tx, *next, sessions);
     if (work.optValue("fail", false)) throw std::runtime_error("the work failed as requested");
   }
 
   std::string run(const Object& request) {
     const milliseconds timeout(request.getValue<int>("timeout_ms"));
-    const vow::retry retry{.max_attempts = request.getValue<std::uint32_t>("attempts")};
-    const vow::run_options options{.timeout = timeout,
-                                   .retry = retry,
-                                   .outcome_timeout = timeout,
-                                   .registered = request.optValue("registered", false)};
+    vow::run_options options{
+        .timeout = timeout, .outcome_timeout = timeout, .registered = request.optValue("registered", false)};
+    if (request.has("attempts")) options.retry.max_attempts = request.getValue<std::uint32_t>("attempts");
+    if (request.has("calls")) options.calls = parse_call_mode(text(request, "calls"));
+
     const auto work = request.getObject("work");
     const bool is_single_branch = work->size() == 1 && work->has("xa");
 
     std::string xid;
     client_.run("transfer", options, [&](vow::tx& tx) {
       if (!is_single_branch) xid = tx.xid();  // Asking for the xid rules out a one-phase commit.
-      Sessions sticky;
-      perform(tx, *work, sticky);
+      Sessions sessions;
+      perform(tx, *work, sessions);
     });
     return to_json({{"outcome", "committed"}, {"xid", xid}});
   }
@@ -361,8 +367,7 @@ class Bank {
   }
 
   std::string write_local(const Object& request) {
-    client_.run("local", {.retry = vow::retry::never()},
-                [&](vow::tx& tx) { run_in_branch_(tx, request.get("sql")); });
+    client_.run("local", [&](vow::tx& tx) { run_in_branch_(tx, request.get("sql")); });
     return to_json({{"outcome", "committed"}});
   }
 
@@ -484,6 +489,8 @@ class Handler final : public Poco::Net::HTTPRequestHandler {
   explicit Handler(Application& application) : application_(application) {}
 
   void handleRequest(HTTPServerRequest& request, HTTPServerResponse& response) override {
+    if (vow::poco::forward(application_.client, request, response)) return;
+
     const auto body = Poco::JSON::Parser().parse(request.stream()).extract<Object::Ptr>();
     Bank* const bank = application_.bank.get();
     if (bank != nullptr && request.getURI().starts_with("/serve"))

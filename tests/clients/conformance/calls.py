@@ -49,39 +49,75 @@ def in_sequence(first, *others):
 @dataclass
 class Reply:
     status: int
-    branches: str  # None without the header
-    problem: dict  # empty for another body
-    location: str = None
+    headers: object
+    body: bytes
+
+    @property
+    def branches(self):
+        """None without the header."""
+        return self.headers["vow-branches"]
+
+    @property
+    def location(self):
+        return self.headers["Location"]
+
+    @property
+    def uses(self):
+        """The elements of vow-resources, by the name of the resource."""
+        return dict(element.split("=", 1) for element in self.headers.get("vow-resources", "1").split(",")[1:])
+
+    @property
+    def problem(self):
+        """Empty for another body."""
+        is_problem = self.headers.get_content_type() == "application/problem+json"
+        return json.loads(self.body) if is_problem else {}
 
     @property
     def error(self):
         """The problem, in the form that `assert_error` takes."""
         return {"outcome": "rolled_back"} | self.problem
 
+    def __repr__(self):
+        return f"Reply({self.status}, {dict(self.headers)}, {self.body})"
+
 
 def send(program, route, work, headers=()):
     response, body = request(program.port, "POST", route, json.dumps(work).encode(), JSON | dict(headers))
-    is_problem = response.headers.get_content_type() == "application/problem+json"
-    return Reply(response.status, response.headers["vow-branches"], json.loads(body) if is_problem else {},
-                 response.headers["Location"])
+    return Reply(response.status, response.headers, body)
 
 
 class Caller:
-    """The initiator of a new transaction. Its commit lists the branches of every reply."""
+    """The initiator of a new transaction. Its commit lists the branches of every reply.
 
-    def __init__(self, bank, timeout_s=120):
+    Without a call mode, it sends only the headers of release 0.2.0.
+    """
+
+    def __init__(self, bank, timeout_s=120, calls=None):
         self._cluster = bank.cluster
         self.xid = new_xid(bank.cluster, timeout_s)
+        self.uses = {}  # the known uses other than reads, by resource
+        self._mode = calls
         self._paths = itertools.count(1)
         self._branches = set()
 
     def call(self, program, route, work, path=None, headers=(), is_lost=False):
         """Sends a nested call with the next path, which starts at 1, or the given one. The commit omits a lost reply."""
-        context = f"1.{self.xid}.{path or next(self._paths):016x}"
-        reply = send(program, route, work, {"vow-context": context, **dict(headers)})
-        if reply.branches not in (None, "1") and not is_lost:
-            self._branches.update(tuple(element.split(".")[1:]) for element in reply.branches.split(","))
+        own = {"vow-context": f"1.{self.xid}.{path or next(self._paths):016x}"}
+        if self._mode:
+            elements = [f"{name}={use}" for name, use in self.uses.items()]
+            own |= {"vow-calls": self._mode, "vow-resources": ",".join(["1", *elements])}
+
+        reply = send(program, route, work, own | dict(headers))
+        if not is_lost:
+            self._record(reply)
         return reply
+
+    def _record(self, reply):
+        self.uses |= {name: use for name, use in reply.uses.items() if use != "r"}
+
+        listed = reply.branches or reply.headers["vow-failed"]
+        if listed not in (None, "0", "1"):
+            self._branches.update(tuple(element.split(".")[1:]) for element in listed.split(","))
 
     def commit(self):
         """Returns the final verdict."""
@@ -134,14 +170,26 @@ def fake_service(respond, host="127.0.0.1", keep_alive=False):
             server.shutdown()
 
 
+def round_robin(programs):
+    """Returns a fake_service() that passes each request to the next program, as an HTTP proxy does."""
+    ports = itertools.cycle(program.port for program in programs)
+
+    def respond(headers, body):
+        response, content = request(next(ports), "POST", "/serve", body, dict(headers))
+        kept = {name: value for name, value in response.headers.items() if name.lower().startswith(("vow-", "content-type"))}
+        return response.status, kept, content
+
+    return fake_service(respond, keep_alive=True)
+
+
 @contextlib.contextmanager
-def fixed_response(status, branches=None, host="127.0.0.1"):
+def fixed_response(status, branches=None, host="127.0.0.1", headers=()):
     """Yields the URL of a service that always responds alike, and the list of the headers that it has received."""
     received = []
 
-    def respond(headers, _):
-        received.append(headers)
-        return status, {"vow-branches": branches} if branches else {}, b""
+    def respond(request_headers, _):
+        received.append(request_headers)
+        return status, ({"vow-branches": branches} if branches else {}) | dict(headers), b""
 
     with fake_service(respond, host) as url:
         yield url, received

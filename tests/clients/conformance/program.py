@@ -154,7 +154,8 @@ class Program:
     def end_partition(self):
         """Heals the network, and waits for the program's next scan. Until then, it may reject work without waiting."""
         self.network.heal()
-        self.trap("after", MESSAGES["reconcile"], lambda: True).wait()
+        if not self.sdk.is_stateless:  # Only its agent scans.
+            self.trap("after", MESSAGES["reconcile"], lambda: True).wait()
 
     def trap(self, moment, message, action):
         self.network.trap = Trap(moment, message, action)

@@ -1,6 +1,6 @@
 """The SDKs under test. tools/dev/clients.sh builds their programs."""
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from processes import BUILD, ROOT
 
@@ -62,3 +62,15 @@ STATELESS_SDKS = (
     JAVA,
     TYPESCRIPT,
 )
+
+RELEASED_SDKS = (*SDKS, JAVA, TYPESCRIPT)
+
+# tools/dev/previous_release.sh builds these.
+PREVIOUS = ROOT / "build/previous"
+PREVIOUS_COMMANDS = {
+    CPP: (PREVIOUS / "build/dev/tests/clients/conformance/conformance_bank",),
+    PYTHON: ("env", f"PYTHONPATH={PREVIOUS}/participant-sdk/python/src", BUILD / "venv/bin/python",
+             PREVIOUS / "participant-sdk/python/conformance/main.py"),
+    GO: (PREVIOUS / "build/clients/conformance-go",),
+}
+PREVIOUS_SDKS = {sdk: replace(sdk, command=command) for sdk, command in PREVIOUS_COMMANDS.items()}

@@ -73,12 +73,12 @@ class Transfer:
             work["call"] = self.programs[position + 1].call(self.work(position + 1))
         return work
 
-    def run(self, work=None, timeout_ms=30_000, attempts=1, registered=False, initiator=None):
+    def run(self, work=None, timeout_ms=30_000, attempts=1, registered=False, initiator=None, **options):
         """Returns the response of the initiator, by default the first program. The outcome is unknown if it dies."""
         initiator = initiator or self.programs[0]
         try:
             self.response = initiator.post("/run", self.headers, work=work or self.work(),
-                                           timeout_ms=timeout_ms, attempts=attempts, registered=registered)
+                                           timeout_ms=timeout_ms, attempts=attempts, registered=registered, **options)
         except OSError as error:
             assert not isinstance(error, TimeoutError), "the initiator never responded"
             self.response = {"outcome": "unknown", "message": str(error)}

@@ -134,12 +134,10 @@ class WithAccessControl(MixedTest):
                 self.assertRegex(f"{response['message']} {response['remedy']}", "may have (been )?committed")
                 escaped.outcome = "committed"
 
-    def test_native_transaction_cannot_write_through_java(self):
+    def test_native_transaction_cannot_call_a_marked_java_service(self):
         def scenario(transfer):
-            with self.assert_logs(transfer.programs[1], "a request has failed: .*option `registered`"):
-                response = self.assert_runs(transfer, with_callee(transfer, {}, {"seata": False}), "rolled_back",
-                                            registered=False)
-            self.assertEqual(response["code"], "VOW-5020")
+            response = self.assert_runs(transfer, transfer.work(), "rolled_back", registered=False)
+            self.assertEqual(response["code"], "VOW-5004")
 
         self.for_each_route(self.pairs(SDKS, [SEATA]), scenario)
 

@@ -35,6 +35,8 @@
 #                     than 15 s, and the stateless SDKs take part; with or without them, the last line has the longest such time as `longest_prepared_s`
 #   --partitions      for bank, frameworks, languages and messages: give each node a network namespace, add the partitions to the
 #                     faults, and check the history of clients that contend for named locks; needs root or user namespaces
+#   --shared          for languages: run three instances of each service behind a round-robin proxy, and call each twice
+#                     in the call mode `shared`
 #   --callers N       the number of concurrent callers (default: 6)
 #   --rate N          the most operations per second, of all callers together (default: no limit)
 #   --max-pause S     the time after a promotion within which commits must resume (default: 10)
@@ -76,7 +78,7 @@ needs() { [[ " $needed " == *" $1 "* ]]; } # WORKLOAD_OR_SDK_OR_DATABASE
 
 # These may install packages. They come first, so that sudo does not prompt after a long build.
 if [ "$needed" != amplify ]; then need_packages_of chaos; fi
-if needs frameworks; then need_packages_of chaos_frameworks; fi
+if needs frameworks || needs haproxy; then need_packages_of chaos_frameworks; fi
 if needs java || needs snapshots; then need_packages_of java; fi
 if needs snapshots; then need_packages_of chaos_snapshots; fi
 if needs messages || needs upgrade; then need_kafka; fi

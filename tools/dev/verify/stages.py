@@ -85,7 +85,7 @@ STEPS = [
         # It includes the tests of the documentation and of the tools.
         Step("suite", 9, "./dev test --release", ignores=UNVERIFIED),
         Step("simulation", 2, "./dev test --simulation", ignores=ALL_GROUPS, reads=CPP_TESTS),
-        Step("heavy", 15, "./dev test --heavy", ignores=ALL_GROUPS, reads=(*CPP_TESTS, "docs/develop/cpp/linking.md"),
+        Step("heavy", 35, "./dev test --heavy", ignores=ALL_GROUPS, reads=(*CPP_TESTS, "docs/develop/cpp/linking.md"),
              priority=ALONE),
         packages=("test",),
     ),
@@ -101,9 +101,9 @@ STEPS = [
     *stage(
         "clients",
         Step("core", 50, clients(CORE_CLIENTS), ignores=DOCUMENTATION),
-        Step("features", 40, clients(FEATURE_CLIENTS, CORE_CLIENTS), ignores=DOCUMENTATION),
+        Step("features", 55, clients(FEATURE_CLIENTS, CORE_CLIENTS), ignores=DOCUMENTATION, needs=(HISTORY,)),
         Step("sdks", 15, clients(".", FEATURE_CLIENTS, UPSTREAM_CLIENTS), reads=("bench/java", *CHAOS)),
-        Step("upstream", 25, clients(UPSTREAM_CLIENTS), ignores=DOCUMENTATION, reads=UPSTREAM),
+        Step("upstream", 11, clients(UPSTREAM_CLIENTS), ignores=DOCUMENTATION, reads=UPSTREAM),
         ignores=without(ALL_GROUPS, *OTHER_SDKS, *CLIENT_TESTS, *DOCUMENTATION), needs=(CONDA,),
         packages=("test", "java", "go", "python", "schema_change"),
     ),
@@ -128,6 +128,7 @@ STEPS = [
         chaos("frameworks", 11, "frameworks --short-retentions --seconds 600 --rounds 1 --max-pause 25"),
         chaos("languages", 11, "languages --partitions --short-retentions --seconds 600 --rounds 1 --rate 20 --max-pause 25",
               NAMESPACES),
+        chaos("shared", 12, "languages --shared --seconds 600 --rounds 1 --rate 10 --max-pause 25"),
         chaos("messages", 11, "messages --partitions --short-retentions --seconds 600 --rounds 1", NAMESPACES),
         chaos("snapshots", 11, "snapshots --short-retentions --seconds 600 --rounds 1 --snapshots 2000"),
         chaos("disaster", 7, "disaster --rounds 1"),

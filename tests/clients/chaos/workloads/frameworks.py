@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from chaos.checkers import CHECKERS
 from chaos.faults import one_round
-from chaos.frameworks import ACCOUNTS, BALANCE_CENTS, FRAMEWORKS, MISSING_ACCOUNT, Proxy, Service
+from chaos.frameworks import ACCOUNTS, BALANCE_CENTS, FRAMEWORKS, MISSING_ACCOUNT, Service, start_proxy
 from chaos.history import Operation
 from chaos.nemesis import inject_faults
 from chaos.system import System
@@ -104,7 +104,7 @@ class Frameworks:
         for service in system.services:
             service.configure(system.cluster, environment, system.services)
             service.deploy()
-        self._proxy = Proxy(sandbox, system.services)
+        self._proxy = start_proxy(sandbox, system.services)
 
     def drive(self, system, history, options):
         inject_faults(system, history, options, before_fault=self._prepare_workers)

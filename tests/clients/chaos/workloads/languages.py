@@ -5,14 +5,17 @@ import random
 from concurrent.futures import ThreadPoolExecutor
 
 from chaos.faults import one_round
+from chaos.haproxy import Haproxy, servers_at
 from chaos.history import Operation
 from chaos.lock_time import lock_time
 from chaos.serverless import ServerlessProgram
 from chaos.system import describe
 from chaos.workloads.bank import Bank, add_accounts, choose_account
+from conformance.program import Program
 from conformance.sdks import JAVA, TYPESCRIPT
 from conformance.transfers import Transfer
 from mixed.java import SEATA, TIMEOUT_MS, JavaDatabase, JavaProgram
+from processes import free_port
 
 # There are twelve services to kill, but only one leader.
 REPEATS = {"service_kill": 8, "service_pause": 2, "leader_kill": 2}
@@ -22,6 +25,15 @@ BEYOND_SEATA = ("read_only", "renamed", "cancelled_waits", "killed_waits", "cras
 SOCKET_TIMEOUTS = {"postgres": "&socketTimeout=5", "mysql": "&socketTimeout=5000"}
 # A request on a lost connection blocks its thread until it times out. Short timeouts leave time for more faults.
 CLIENT_SETTINGS = {"transport.rpcTmRequestTimeout": 3000, "transport.rpcRmRequestTimeout": 3000}
+
+INSTANCES = 3  # of each service with an SDK, if the calls are shared
+ROUND_ROBIN = """\
+listen {name}
+    mode http
+    bind 127.0.0.1:{port}
+    timeout server 60s
+{servers}
+"""
 
 
 class DatabaseWithTimeout(JavaDatabase):
@@ -34,7 +46,10 @@ class Languages(Bank):
     defaults = {"databases": ["postgres", "mysql"], "agents": True, "faults": one_round(REPEATS, without=BEYOND_SEATA)}
 
     def __init__(self, sandbox, options):
+        self._shares = options.shared
         super().__init__(sandbox, options)
+        if self._shares:
+            self._add_instances(sandbox)
 
         # Only the timeout ends a registered transaction whose initiator has died, so the agents' limit does not hold.
         self.checkers = (*(checker for checker in self.checkers if checker is not lock_time), self.undo_records, row_locks)
@@ -47,6 +62,10 @@ class Languages(Bank):
     def next_operation(self, chooser):
         account = choose_account(chooser)
         services = self._choose_services(chooser, account)
+        with_sdk = [service for service in services if service.sdk is not SEATA]
+        if self._shares and len(with_sdk) > 1 and chooser.random() < 0.7:
+            return self._shared_operation(with_sdk, account, chooser)
+
         transfer = Transfer(services, [choose_mode(service, account, chooser) for service in services], account)
 
         # Native transactions compete for the same rows.
@@ -57,11 +76,32 @@ class Languages(Bank):
         fails = chooser.random() < 0.1
         return Operation(kind, services, transfer.modes, functools.partial(self._run, send, transfer, fails))
 
+    def _shared_operation(self, services, account, chooser):
+        transfer = Transfer(services, ["xa"] * len(services), account)
+        send = functools.partial(run_shared_calls, account=account, culprit=chooser.randrange(len(services)))
+        return Operation("shared", services, transfer.modes, functools.partial(self._run, send, transfer, chooser.random() < 0.1))
+
+    def _add_instances(self, sandbox):
+        """Makes all calls pass through a proxy. The faults strike the first instance, which is also the initiator."""
+        sections = []
+        for service in self._services:
+            others = [Program(sandbox, service.sdk, self.system.cluster, service.database, self._environment, is_proxied=False)
+                      for _ in range(INSTANCES - 1)]
+            self.system.further_processes[service] = others
+
+            port = free_port()
+            servers = servers_at(instance.port for instance in (service, *others))
+            sections.append(ROUND_ROBIN.format(name=service.name, port=port, servers=servers))
+            service.url = f"http://127.0.0.1:{port}/serve"
+
+        Haproxy(sandbox, sections, port)
+
     def _stateless_sdks(self, options):
         return [JAVA, TYPESCRIPT]
 
     def _program_type(self, sdk):
-        return ServerlessProgram if sdk is TYPESCRIPT else super()._program_type(sdk)
+        # A frozen process cannot keep a shared branch.
+        return ServerlessProgram if sdk is TYPESCRIPT and not self._shares else super()._program_type(sdk)
 
     def _choose_services(self, chooser, account):
         """Returns one service of each client, or any two, in the order of the calls."""
@@ -89,7 +129,7 @@ class Languages(Bank):
             "committed_in_five_languages": sum(len(operation.services) > 2 for operation in committed),
             "committed_by_callee": collections.Counter(sorted(
                 service.sdk.name.lower() for operation in committed for service in operation.services[1:])),
-            "freezes": sum(service.freezes for service in self._services if service.sdk is TYPESCRIPT),
+            "freezes": sum(service.freezes for service in self._services if isinstance(service, ServerlessProgram)),
             "kills_by_target": collections.Counter(sorted(injection.target for injection in history.kills()))}
 
 
@@ -128,6 +168,21 @@ def run_transaction(transfer, fails, is_registered, culprit):
     if fails:
         add_failure(work, transfer.programs, culprit)
     transfer.run(work, TIMEOUT_MS, registered=is_registered)
+
+
+def run_shared_calls(transfer, fails, account, culprit):
+    """Precedes each call with one that reserves its account. The second waits for that lock unless it has the same branch."""
+    work = caller = transfer.work()
+    if fails:
+        add_failure(work, transfer.programs, culprit)
+
+    while call := caller.get("call"):
+        reserve, release = (f"UPDATE account SET reserved = reserved {sign} 1 WHERE id = {account}" for sign in "+-")
+        caller |= {"call": call | {"work": {"xa": [reserve]}}, "then": {"call": call}}
+        caller = call["work"]
+        caller["xa"].append(release)
+
+    transfer.run(work, TIMEOUT_MS, calls="shared")
 
 
 def add_failure(work, programs, position):

@@ -1,5 +1,4 @@
 """A rolling upgrade from the previous release, under the transfers of `bank` and `messages`."""
-import dataclasses
 import itertools
 import json
 import signal
@@ -11,20 +10,11 @@ from chaos.nemesis import inject_faults, observe_recovery
 from chaos.workloads.bank import Bank
 from chaos.workloads.messages import Messages
 from conformance.program import Program
-from conformance.sdks import CPP, GO, JAVA, PYTHON, TYPESCRIPT
-from processes import BUILD, ROOT, wait_until
+from conformance.sdks import JAVA, PREVIOUS, PREVIOUS_SDKS, TYPESCRIPT
+from processes import wait_until
 from servers import VOW, Node, output_of
 
-# tools/dev/previous_release.sh builds these.
-PREVIOUS = ROOT / "build/previous"
 PREVIOUS_VOW = PREVIOUS / "build/dev/cli/vow"
-PREVIOUS_COMMANDS = {
-    CPP: (PREVIOUS / "build/dev/tests/clients/conformance/conformance_bank",),
-    PYTHON: ("env", f"PYTHONPATH={PREVIOUS}/participant-sdk/python/src", BUILD / "venv/bin/python",
-             PREVIOUS / "participant-sdk/python/conformance/main.py"),
-    GO: (PREVIOUS / "build/clients/conformance-go",),
-}
-PREVIOUS_SDKS = {sdk: dataclasses.replace(sdk, command=command) for sdk, command in PREVIOUS_COMMANDS.items()}
 CURRENT_SDKS = {previous: sdk for sdk, previous in PREVIOUS_SDKS.items()}
 
 FAULT_NAMES = ("service_kill", "service_pause", "leader_kill", "relay_kill", "restart")

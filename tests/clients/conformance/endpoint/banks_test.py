@@ -1,6 +1,7 @@
 """`vow check endpoint` with the program of each SDK, on each of its databases."""
 import json
 
+from conformance.calls import fixed_response
 from conformance.endpoint.fixture import FAILED, INCONCLUSIVE, PASSED, check
 from conformance.fixture import ConformanceTest, for_each_sdk, on_postgres
 
@@ -70,9 +71,26 @@ class Endpoint(ConformanceTest):
         self.on_banks(scenario, self.sdk.xa_databases)
 
     @on_postgres
-    def test_shared_branch_passes(self, bank, service, _):
+    def test_route_that_shares_with_the_previous_release_passes(self, bank, service, _):
         report = check_work(bank, service, {"xa": [TRANSFER]}, "--commit", route="/shared").expect(PASSED)
         self.assertEqual(report.tables("after_commit"), {"account": (0, 2, 0)})
+
+    @on_postgres
+    def test_read_is_inconclusive(self, bank, service, _):
+        # The C++ SDK prepares the branch, so only the commit reveals that it has not written.
+        problems = {"joined": "wrote nothing"} if self.sdk.is_ambient else {}
+        report = check_work(bank, service, {"xa": ["SELECT count(*) FROM account"]}, "--commit")
+        report.expect(INCONCLUSIVE, after_commit="changed no table", **problems)
+
+    @on_postgres
+    def test_failure_with_a_successful_status_must_be_expected(self, bank, service, _):
+        with fixed_response(200, headers={"vow-failed": "1"}) as (url, received):
+            arguments = bank.cluster, url, [service.database.url]
+            check(*arguments).expect(FAILED, status="--expect 200")
+            check(*arguments, "--expect=200", "--commit").expect(FAILED, status="without --commit")
+            check(*arguments, "--expect=200").expect(PASSED)
+
+        self.assertEqual([received[0][name] for name in ("vow-calls", "vow-resources", "TX_XID")], ["single", "1", None])
 
     @on_postgres
     def test_table_lock_sequence_and_row_order_are_no_escape(self, bank, service, _):

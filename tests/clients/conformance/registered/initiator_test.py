@@ -81,10 +81,10 @@ class RegisteredInitiator(ConformanceTest):
                 self.assert_catalog_error(run(initiator, own | {"call": call}, registered=False), "seata_needs_registered")
             self.assertEqual(received, [])
 
-        # An unmarked service gets TX_XID, for which the coordinator rejects its branch.
-        with SeataService(bank) as seata:
-            response = run(initiator, own | {"call": seata.call | {"seata": False}}, registered=False)
-        self.assertEqual((response.get("code"), seata.events), ("VOW-5020", []), response)
+        # An unmarked service gets no TX_XID, and lists no branches.
+        with fixed_response(200) as (url, received):
+            response = run(initiator, own | {"call": {"url": url, "work": {}}}, registered=False)
+        self.assertEqual((response.get("code"), received[0]["TX_XID"]), ("VOW-5009", None), response)
         self.assertEqual(journal.final(initiator), [])
 
     @on_postgres
@@ -159,12 +159,13 @@ class RegisteredInitiator(ConformanceTest):
     @nightly
     @on_postgres
     def test_unfinished_rollback_ends_the_retries(self, bank, initiator, _):
-        for attempts, code in ((3, "VOW-5074"), (1, "VOW-5020")):
+        # With one attempt, the application could retry by itself.
+        for attempts in (3, 1):
             with SeataService(bank, lambda xid: 503) as seata:
                 seata.is_stuck = True
                 response = run(initiator, {"call": seata.call}, attempts, SHORT_TIMEOUT_MS)
 
-            self.assertEqual((response["outcome"], response.get("code")), ("rolled_back", code), response)
+            self.assertEqual((response["outcome"], response.get("code")), ("rolled_back", "VOW-5074"), response)
             self.assertEqual(seata.actions(), ["try", "rollback"])
 
     @nightly

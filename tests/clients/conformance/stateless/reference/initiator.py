@@ -10,7 +10,7 @@ from .transaction import NAME, Transaction, begin
 WAIT_FINISHED_MS = 5000
 
 
-def run(participant, function, timeout, attempts=12, registered=False, outcome_timeout=30):
+def run(participant, function, timeout, attempts=1, registered=False, outcome_timeout=30):
     """Commits the work of `function(transaction)`. Returns the xid, which is empty after a local commit."""
     for attempt in range(1, attempts + 1):
         deadline, xid = time.monotonic() + timeout, None

@@ -62,7 +62,9 @@ class Transaction:
                 raise fail("seata_needs_registered", url)
 
             xid = self.require_xid()
-            headers = {"vow-context": f"1.{xid}.{names.call_path(self._path, self.calls)}", "TX_XID": xid}
+            headers = {"vow-context": f"1.{xid}.{names.call_path(self._path, self.calls)}"}
+            if self.is_registered:
+                headers["TX_XID"] = xid
             self.calls += 1
             response, content = self._send(method, url, body, headers)
 

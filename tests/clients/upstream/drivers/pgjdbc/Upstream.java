@@ -132,7 +132,7 @@ public final class Upstream {
 
   /** Also writes to a second database, because a transaction on one database commits without the coordinator. */
   private static void inTransaction(Work.Action<SQLException> action) throws SQLException {
-    VOW.run(TransactionOptions.named("test").withTimeout(Duration.ofSeconds(30)).withMaxAttempts(1), () -> {
+    VOW.run(TransactionOptions.named("test").withTimeout(Duration.ofSeconds(30)), () -> {
       try (Connection connection = WITNESS.getConnection()) {
         TestUtil.execute(connection, "INSERT INTO witness DEFAULT VALUES");
       }

@@ -1,0 +1,1 @@
+"""Generated programs, under Vow and as one local transaction."""
