@@ -71,6 +71,8 @@ nav:
       - develop/README.md
       - develop/transactions.md
       - develop/calling-services.md
+      - develop/repeated-calls.md
+      - develop/proxies.md
       - develop/checklist.md
       - develop/seata-services.md
       - develop/failure-handling.md
@@ -198,6 +200,7 @@ nav:
           - internals/relay.md
       - Writing an SDK:
           - internals/participant-protocol.md
+          - internals/participant-calls.md
           - internals/participant-sql.md
           - internals/participant-messages.md
           - internals/participant-snapshots.md
