@@ -125,6 +125,10 @@ Response OpenTransactions::update_vote(const Vote& vote, Transaction& transactio
     return abort(vote.xid, transaction, Reason::vote_mismatch);
   }
 
+  // The checks of a vote concern its resource, but the commands go to that of the enlistment.
+  if (vote.vote_kind != VoteKind::refused && vote.resource != branch.resource)
+    return abort(vote.xid, transaction, Reason::vote_mismatch);
+
   branch.preparation = vote.preparation;
   branch.session = vote.session;
   branch.state = state_for_vote(vote.vote_kind);

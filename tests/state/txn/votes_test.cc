@@ -186,6 +186,15 @@ TEST_F(EnlistmentTest, AcceptsVoteWithSameNumber) {
   EXPECT_THAT(leader.output().proposals, SizeIs(1));
 }
 
+TEST_F(EnlistmentTest, AbortsOnVoteForOtherResource) {
+  (void)leader.enlist("s", 11);
+
+  Vote vote = leader.make_vote(prep("s", 4), VoteKind::prepared);
+  vote.enlistment = 11;
+  vote.resource = "other";
+  EXPECT_EQ(leader.table.vote(vote, leader.now_ms).reason, Reason::vote_mismatch);
+}
+
 TEST_F(EnlistmentTest, AbortsOnVoteFromOtherInstance) {
   (void)leader.enlist("s", 11);
   EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 12).reason, Reason::enlistment_mismatch);
