@@ -75,6 +75,15 @@ TEST_F(ForwardTest, PathCannotChangeTheAddress) {
   }
 }
 
+TEST_F(ForwardTest, EncodedLineBreakCannotAddAHeader) {
+  HTTPRequest request = make_request("/");
+  request.set("X-Note", "=?UTF-8?Q?a=0D=0AX-User:_admin?=");
+
+  HTTPClientSession session("127.0.0.1", other_.port());
+  const bad_status failure = error_of<bad_status>([&] { (void)send(txn_, session, request, "tea"); });
+  EXPECT_THAT(failure.what(), ::testing::HasSubstr("a header contains a line break"));
+}
+
 TEST_F(ForwardTest, BodyThatWasAlreadyReadIsNotForwarded) {
   const bad_status failure = error_of<bad_status>([&] { (void)post(other_, "/read-early"); });
   EXPECT_THAT(failure.what(), ::testing::AllOf(::testing::HasSubstr("VOW-2109"),

@@ -11,6 +11,7 @@
 #include <ostream>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include <Poco/Exception.h>
 #include <Poco/Net/HTTPClientSession.h>
@@ -36,6 +37,16 @@ inline arrival arrival_of(const Poco::Net::HTTPServerRequest& request) {
   const bool has_url = local.family() != Poco::Net::SocketAddress::UNIX_LOCAL;
   const std::string scheme = request.secure() ? "https://" : "http://";
   return {.url = has_url ? scheme + local.toString() : "", .host = request.get("Host", "")};
+}
+
+// POCO decodes the encoded words of RFC 2047 when it reads a header, and does not encode them when it writes one. A
+// decoded line break would therefore add a header, or a whole request, that no gateway has seen.
+inline void throw_if_line_break(const Poco::Net::MessageHeader& headers) {
+  constexpr std::string_view forbidden("\r\n\0", 3);
+  for (const auto& [name, value] : headers) {
+    if ((name + value).find_first_of(forbidden) != std::string::npos)
+      throw Poco::DataException("a header contains a line break");
+  }
 }
 
 // Copies all headers except for those that concern one connection, or the framing of the body.
@@ -97,6 +108,7 @@ inline std::string send_to_holder(const service::holder& target, Poco::Net::HTTP
   Poco::Net::HTTPRequest copy(request.getMethod(), request.getURI(), Poco::Net::HTTPMessage::HTTP_1_1);
   copy_end_to_end_headers(request, copy);
   copy.set(std::string(forwarded_header), "1");
+  throw_if_line_break(copy);
   copy.setContentLength64(static_cast<Poco::Int64>(body.size()));
 
   const auto time_left = std::chrono::duration_cast<std::chrono::microseconds>(
@@ -112,6 +124,7 @@ inline std::string send_to_holder(const service::holder& target, Poco::Net::HTTP
   if (session.networkException() != nullptr) session.networkException()->rethrow();
   if (!has_no_body(copy, head) && !has_declared_length(head, received))
     throw Poco::DataException("the response is truncated");
+  throw_if_line_break(head);
   return received;
 }
 
