@@ -21,6 +21,7 @@ RUNS = {
             "history",
     "frameworks": "{kills:,} killed processes, and {proxy_retries:,} requests that the proxy repeated",
     "languages": "{committed_in_five_languages:,} commits that spanned all five languages",
+    "shared": "{committed_by_kind[shared]:,} commits that called each service twice through a round-robin proxy",
     "messages": "{messages:,} messages",
     "snapshots": "{snapshots:,} snapshots and {dumps:,} restored dumps",
     "disaster": "{disasters:,} losses of all coordinator data, {without_backup:,} of them without a backup. The runbook "
