@@ -82,7 +82,9 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 
 	b := &branch{BranchID: wire.NewBranchID(t.xid, ""), resource: r} // enter names it
 	pool := r.db.Pools.Work
+	var conflict error
 	err = t.enter(r.name, func() {
+		conflict = t.uses.checkBegin(r, t.mode, false)
 		if slices.ContainsFunc(t.branches, (*branch).isActive) {
 			// Use a separate pool. If all holders of the work pool waited here for a second connection from
 			// it, they would deadlock.
@@ -93,6 +95,9 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 	})
 	if err != nil {
 		return err
+	}
+	if conflict != nil {
+		return t.leave(r.name, conflict, noUpdate)
 	}
 	if time.Now().After(t.deadline) {
 		return t.leave(r.name, errs.DeadlinePassed.With(r.name, "begin"), noUpdate)

@@ -145,6 +145,7 @@ void Transaction::enlist_barrier(resource& target, const Branches::Make& make) {
   // A try has a connection of its own, so its subject is unique.
   const Gate::Operation operation(gate_, fmt::format("{} (branch {})", target.name(), name));
   try {
+    uses_.check_begin(gate_.lock(), target.name(), Use::Kind::written);
     context_.await_session();
     context_.check_deadline(target.name(), "begin");
     branches_.begin(target.name(), name, access_mode::read_write, run_try);

@@ -6,6 +6,7 @@ import { describe, test, type TestContext } from "node:test";
 
 import express from "express";
 import knex, { type Knex } from "knex";
+import mysql from "mysql2/promise";
 import pg from "pg";
 import { type CallMode, transaction, withoutTransaction } from "vow-sdk";
 import { middleware } from "vow-sdk/express";
@@ -62,6 +63,32 @@ describe("concurrent calls", () => {
     const works = [INSERT, INCREMENT].map((sql) => () => run(sql).catch(ignore));
     await rejectsWith(5020, /500/, together("shared", ...works));
     assert.deepEqual(received, [INSERT]);
+  });
+});
+
+describe("a placeholder of mysql2", () => {
+  const pool = stock.pool as mysql.Pool;
+
+  /** Returns the uses that a service lists after it has run the query. */
+  async function usesAfter(context: TestContext, query: () => Promise<unknown>): Promise<string | null> {
+    const app = express().use(middleware({ trusted }));
+    app.get("/", (_, response) => query().then(() => response.end()));
+
+    const url = await listen(context, app);
+    return transaction("test", async () => (await call(url)).headers.get("vow-resources"));
+  }
+
+  test("cannot hide a lock", async (context) => {
+    assert.equal(await usesAfter(context, () => pool.query(`${READ} ?`, [mysql.raw("for update")])), "1,stock=w");
+  });
+
+  test("cannot hide a name", async () => {
+    const lock = () => pool.query("select ??('a', 0)", ["get_lock"]);
+    await assert.rejects(transaction("test", lock), /get_lock/i);
+  });
+
+  test("is no part of the statement if it is a value", async (context) => {
+    assert.equal(await usesAfter(context, () => pool.query("select ?", ["it's an update"])), "1,stock=r");
   });
 });
 

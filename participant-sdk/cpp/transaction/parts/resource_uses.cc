@@ -11,13 +11,16 @@ bool ResourceUses::has_shared_branch(const Gate::Lock&, const std::string& resou
   return known != known_.end() && known->second.kind == Use::Kind::shared;
 }
 
-void ResourceUses::add_branch(const Gate::Lock&, const std::string& resource, Use::Kind kind) {
+void ResourceUses::check_begin(const Gate::Lock&, const std::string& resource, Use::Kind kind) const {
   const std::string name = use_name(resource);
   if (context_.calls != call_mode::separate && conflicts_with_known_use(name, kind)) {
     throw_second_use(name, context_.calls);
   }
+}
 
-  open_[name].may_write = kind != Use::Kind::read;
+void ResourceUses::add_branch(const Gate::Lock& lock, const std::string& resource, Use::Kind kind) {
+  check_begin(lock, resource, kind);
+  open_[use_name(resource)].may_write = kind != Use::Kind::read;
 }
 
 void ResourceUses::check_branch(const Gate::Lock&, const std::string& resource) const {

@@ -26,7 +26,9 @@ class ResourceUses {
   // Returns whether an earlier call has left a shared branch on the resource.
   [[nodiscard]] bool has_shared_branch(const Gate::Lock&, const std::string& resource) const;
 
-  // Records a branch of this process before it begins (rule 1).
+  // Checks that a branch or a TCC try that begins now can see the earlier writes (rule 1).
+  void check_begin(const Gate::Lock&, const std::string& resource, Use::Kind kind) const;
+  // Checks and records a branch of this process before it begins.
   void add_branch(const Gate::Lock&, const std::string& resource, Use::Kind kind);
   // Checks that such a branch may run further statements (rule 2).
   void check_branch(const Gate::Lock&, const std::string& resource) const;

@@ -113,7 +113,7 @@ func (a *Access) Run(ctx context.Context, begun adapter.Tx, statement string,
 		if waitsForOwner && a.savepoint.blocks(tx) {
 			return a.Fail(errs.SecondSession.With(a.DB.Name))
 		}
-		if err := a.admitStatement(tx, statement, statements, isWrite); err != nil {
+		if err := a.admitStatement(tx, statement, isWrite); err != nil {
 			return PreventCommit(ctx, err)
 		}
 		if err := a.beforeStatement(tx, isWrite); err != nil {

@@ -61,7 +61,7 @@ func (a *Access) HasRevertedCall() bool { return a.hasRevertedCall }
 
 // admitStatement records a statement of tx before it runs, and fails if a call rules it out. tx is nil in
 // autocommit mode.
-func (a *Access) admitStatement(tx *Tx, text string, statements []sqltext.Statement, isWrite bool) error {
+func (a *Access) admitStatement(tx *Tx, text string, isWrite bool) error {
 	if a.Transaction == nil {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (a *Access) admitStatement(tx *Tx, text string, statements []sqltext.Statem
 		tx.callsBeforeWrite = a.Transaction.CallCount()
 	}
 
-	if isWrite || sqltext.SetsConfig(statements) {
+	if isWrite || !a.IsWritten() && sqltext.IsAmbiguous(text) {
 		a.MarkWritten()
 	}
 	if !a.IsWritten() {

@@ -322,14 +322,16 @@ func (p postgres) Begin(ctx context.Context, conn *sqlconn.Conn, b Branch, deadl
 	return nil
 }
 
-// hiddenEffectsQuery also lists the ways to send a notification, which leaves no trace before the commit.
+// hiddenEffectsQuery also lists the ways to send a notification or to change a setting, which leave no such trace.
 const hiddenEffectsQuery = `select '' where pg_catalog.txid_current_if_assigned() is not null
 	or pg_catalog.current_setting('transaction_isolation') <> 'read committed'
 	or pg_catalog.current_setting('vow.nonce', true) is distinct from '%d'
 	or exists (select from pg_catalog.pg_locks where pid = pg_catalog.pg_backend_pid()
 		and (locktype = 'advisory' or locktype <> 'virtualxid' and mode <> 'AccessShareLock'))
-	union all select 'pg_notify'
-	union all select proname::text from pg_catalog.pg_proc where oid >= 16384 and prosrc ilike '%%notify%%'`
+	union all select 'pg_notify' union all select 'set_config'
+	union all select proname::text from pg_catalog.pg_proc where oid >= 16384
+	  and case prosrc when '' then pg_catalog.pg_get_functiondef(oid) else prosrc end
+	      ~* 'notify|set_config|[[:<:]]set[[:>:]]'`
 
 func (postgres) ListHiddenEffects(ctx context.Context, conn *sqlconn.Conn, b Branch) ([]string, error) {
 	return queryColumn(ctx, conn, fmt.Sprintf(hiddenEffectsQuery, b.Nonce))

@@ -1,12 +1,24 @@
 package sqltext
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
 
-// SetsConfig reports whether a statement of PostgreSQL calls set_config, whose effect a rollback would revert.
-func SetsConfig(statements []Statement) bool { return findCall(statements, "set_config") != "" }
+var (
+	executableComment = regexp.MustCompile(`/\*[Mm]?!`)
+	uncertainBoundary = regexp.MustCompile(`(?i)\\['"]|--\x7f|[0-9.](for|lock)\s`)
+)
+
+// IsAmbiguous reports whether MySQL may run a part of the text that the scanner skips. That depends on its version and
+// its sql_mode.
+func IsAmbiguous(text string) bool {
+	if executableComment.MatchString(text) {
+		return true
+	}
+	return uncertainBoundary.MatchString(text) && AnyOccurs([]string{"update", "delete", "share"}, []string{text})
+}
 
 // AnyOccurs reports whether the texts contain all words of one of the names, in any case. They include comments and
 // literals, so that no way of quoting a name can hide it. A name without words always occurs.

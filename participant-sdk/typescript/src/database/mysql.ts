@@ -66,6 +66,7 @@ export class MysqlBranch extends Branch {
   /** The server does not reveal whether a transaction has written, but a read can do so only through these objects. */
   protected hiddenEffectsQuery(): string {
     return `SELECT routine_name FROM information_schema.routines WHERE routine_type = 'FUNCTION' AND routine_schema <> 'sys'
+      UNION ALL SELECT routine_name FROM information_schema.role_routine_grants
       UNION ALL SELECT table_name FROM information_schema.views WHERE table_schema <> 'sys' LIMIT 1000000`;
   }
 

@@ -85,6 +85,13 @@ export function looksLikeRead(script: Script): boolean {
   return (script.parts ?? [script]).every(({ kind }) => READING_KINDS.includes(kind));
 }
 
+/** Returns whether MySQL may run a part of the text that the scanner skips. That depends on its version and its sql_mode. */
+export function isAmbiguous(text: string): boolean {
+  const hasExecutableComment = /\/\*m?!/i.test(text);
+  const hasUncertainBoundary = /\\['"]|--\x7f|[0-9.](for|lock)\s/i.test(text);
+  return hasExecutableComment || (hasUncertainBoundary && /\b(update|delete|share)\b/i.test(text));
+}
+
 /** Returns the longest runs of the characters of a name, in lowercase, wherever they occur. */
 export function wordsOf(text: string): string[] {
   return text.toLowerCase().match(/[\w$]+/g) ?? [];

@@ -26,8 +26,11 @@ import {
   withoutContext,
 } from "./pools.js";
 
+/** A parameter can be a list of rows. The limit ends the search in an object with cycles. */
+const MAX_PARAMETER_DEPTH = 4;
+
 type Method = "query" | "execute";
-type Query = string | { sql: string };
+type Query = string | { sql: string; values?: unknown };
 
 /** The members of the driver's pool that the SDK uses or replaces. */
 interface Pool extends EventEmitter, Record<Method, (query: Query, ...rest: unknown[]) => unknown> {
@@ -39,8 +42,11 @@ interface Pool extends EventEmitter, Record<Method, (query: Query, ...rest: unkn
   escapeId(value: unknown): string;
 }
 
+const { Connection: BaseConnection, Pool: BasePool } = mysql as unknown as Record<string, unknown>;
+
 /** The driver's classes that its type declarations lack. */
-const classes = { ...mysql, ...promises, Pool: (mysql as unknown as { Pool: unknown }).Pool } as unknown as {
+const classes = { ...mysql, ...promises, Connection: BaseConnection, Pool: BasePool } as unknown as {
+  Connection: { prototype: object };
   Pool: { prototype: object };
   PromisePoolConnection: new (connection: object, promise?: unknown) => object;
 };
@@ -209,8 +215,23 @@ class SessionConnection extends EventEmitter {
   /** Returns the rows and the fields. */
   async run(method: Method, query: Query, values: unknown): Promise<unknown[]> {
     const execute = ({ native }: Connection) => send(native, method, query, values);
-    const results = await this.#session.run(typeof query === "string" ? query : query.sql, values, execute);
+    const results = await this.#session.run(this.#textOf(method, query, values), values, execute);
     return results ?? [{ fieldCount: 0, affectedRows: 0, insertId: 0, changedRows: 0, warningStatus: 0, info: "" }];
+  }
+
+  /** Returns the text to examine. It keeps its placeholders, unless the driver may replace them with names or SQL. */
+  #textOf(method: Method, query: Query, values: unknown): string {
+    const sql = typeof query === "string" ? query : query.sql;
+    const parameters = values ?? (typeof query === "string" ? undefined : query.values);
+
+    const hasOwnFormat = Boolean(Reflect.get(this.config, "queryFormat"));
+    if (method === "execute" || !(hasOwnFormat || sql.includes("??") || containsRawSql(parameters))) {
+      return sql;
+    }
+
+    // Unlike the pool's format(), that of a connection applies the options for named placeholders and own formats.
+    const connection = Object.assign(Object.create(classes.Connection.prototype), { config: this.config });
+    return connection.format(sql, parameters);
   }
 
   #runWithCallback(method: Method, query: Query, rest: unknown[]): object | void {
@@ -281,6 +302,14 @@ function send(connection: object, method: Method, query: Query, values: unknown)
     const callback: Callback = (error, ...results) => (error ? reject(error) : resolve(results));
     (connection as Pool)[method](query, ...(values === undefined ? [callback] : [values, callback]));
   });
+}
+
+/** Returns whether the value is a result of the driver's raw(), or has one among its members. */
+function containsRawSql(value: unknown, depth = 0): boolean {
+  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value) || depth > MAX_PARAMETER_DEPTH) {
+    return false;
+  }
+  return "toSqlString" in value || Object.values(value).some((member) => containsRawSql(member, depth + 1));
 }
 
 /** The driver reads the values during the call, and the SDK only later, so it copies them. */

@@ -16,7 +16,14 @@ import { errors } from "../catalog.js";
 import { storage } from "../context.js";
 import { type Branch, type Connection, type Database, LOCK_TIMEOUT_MS } from "../database/branch.js";
 import { localSettings } from "../database/settings.js";
-import { classify, looksLikeRead, type Modes, type Script, type Statement } from "../database/statements.js";
+import {
+  classify,
+  isAmbiguous,
+  looksLikeRead,
+  type Modes,
+  type Script,
+  type Statement,
+} from "../database/statements.js";
 import { postgresLiteral } from "../database/tables.js";
 import { describe, VowError } from "../errors.js";
 import { ignore, Queue, settlesWithin } from "../time.js";
@@ -196,7 +203,7 @@ export class Session {
 
   #execute<T>({ statement, sql, execute, earlierCalls }: Submission<T>): Promise<T> {
     this.#transaction.calls.requireUsable(this.#branch);
-    if (looksLikeRead(statement)) {
+    if (looksLikeRead(statement) && !isAmbiguous(sql)) {
       this.#branch.noteRead(sql);
     } else {
       this.#branch.noteWrite();

@@ -27,6 +27,19 @@ class Modes(CallsTest):
         self.assertEqual(journal.final(service), [])
 
     @on_postgres
+    def test_try_cannot_follow_a_write_that_it_would_miss(self, bank, initiator, service):
+        if "tcc" not in service.modes:
+            return
+
+        for mode in ("single", "shared"):
+            journal = Journal(bank)
+            attempt = {"tcc": {"try": [journal.write("tried")], "confirm": [], "cancel": []}}
+            work = in_sequence(service.call({"xa": [journal.write("created")]}), service.call(attempt))
+
+            self.assert_rejected(run(initiator, work, calls=mode), "VOW-5060")
+            self.assertEqual(journal.final(service), [])
+
+    @on_postgres
     def test_separate_calls_may_use_different_rows(self, bank, initiator, service):
         for url, options in ((service.url, {"calls": "separate"}), (at_host(service, SEPARATE_HOST), {})):
             journal = Journal(bank)

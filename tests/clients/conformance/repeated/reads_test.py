@@ -62,9 +62,39 @@ class Reads(CallsTest):
     @on_postgres
     def test_notification_is_not_dropped_silently(self, bank, _, service):
         service.database.query("CREATE OR REPLACE FUNCTION wake() RETURNS void LANGUAGE sql AS $$NOTIFY jobs$$")
-        for statement in ("SELECT pg_notify('jobs', '')", "SELECT WAKE()"):
+        service.database.query("CREATE OR REPLACE FUNCTION ring() RETURNS void RETURN pg_notify('jobs', '')")
+        for statement in ("SELECT pg_notify('jobs', '')", "SELECT WAKE()", "SELECT ring()"):
             reply = Caller(bank, calls="single").call(service, "/serve", {"xa": [statement]})
             self.assertEqual(reply.problem.get("code"), "VOW-5161", reply)
+
+    @on_postgres
+    def test_changed_setting_counts_as_a_write(self, bank, _, service):
+        change = "SELECT set_config('app.tenant', 'east', true)"
+        service.database.query(f"CREATE OR REPLACE FUNCTION select_tenant() RETURNS text LANGUAGE sql AS $${change}$$")
+        for statement in (change, "SELECT select_tenant()"):
+            self.assert_prepared(bank, service, statement)
+
+    @nightly
+    def test_function_that_a_role_grants_keeps_its_write(self):
+        bank = self.new_bank()
+        database = Database(servers().database("mysql"))
+        journal, role = Journal(bank), f"{database.name}_writer"
+        create_mysql_function(database, "granted_write", journal.write("hidden"))
+        database.query(f"CREATE ROLE {role}; GRANT EXECUTE ON FUNCTION granted_write TO {role}; "
+                       f"GRANT {role} TO '{SERVICE}'; SET DEFAULT ROLE ALL TO '{SERVICE}'")
+
+        service = bank.add(self.sdk, database, is_proxied=False)
+        self.assert_prepared(bank, service, "SELECT granted_write()")
+        self.assertEqual(journal.visible(service), ["hidden"])
+
+    @on_databases("mysql")
+    def test_ambiguous_text_keeps_its_lock(self, bank, _, service):
+        for ending in ("/*!99999 it's */ FOR UPDATE", "--\x7f it's\nFOR UPDATE", "AND 1 = 1.0FOR SHARE"):
+            self.assert_prepared(bank, service, f"{READ} {ending}", LOCK_ROW)
+
+        # An escaped quote alone is no reason to prepare.
+        reply = Caller(bank, calls="single").call(service, "/serve", {"xa": [r"SELECT 'O\'Brien'"]})
+        self.assertEqual(reply.branches, "1")
 
     @on_databases("mysql")
     def test_function_keeps_its_writes_and_locks_on_mysql(self, bank, _, service):

@@ -50,8 +50,10 @@ _HIDDEN_EFFECTS = """select '' where pg_catalog.txid_current_if_assigned() is no
     or pg_catalog.current_setting('vow.nonce', true) is distinct from '{nonce}'
     or exists (select from pg_catalog.pg_locks where pid = pg_catalog.pg_backend_pid()
                and (locktype = 'advisory' or locktype <> 'virtualxid' and mode <> 'AccessShareLock'))
-  union all select 'pg_notify'
-  union all select proname::text from pg_catalog.pg_proc where oid >= 16384 and prosrc ~* 'notify'"""
+  union all select 'pg_notify' union all select 'set_config'
+  union all select proname::text from pg_catalog.pg_proc where oid >= 16384
+    and case prosrc when '' then pg_catalog.pg_get_functiondef(oid) else prosrc end
+        ~* 'notify|set_config|[[:<:]]set[[:>:]]'"""
 # The return to the savepoint keeps the constraints deferred for the next call.
 _KEEP_CALL = (
     "savepoint vow_check; set constraints all immediate; rollback to savepoint vow_check; release savepoint vow_call"

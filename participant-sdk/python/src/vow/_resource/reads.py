@@ -8,10 +8,20 @@ from collections.abc import Iterable
 from .._drivers.sql import Sql
 
 _WORD = re.compile(r"[a-z0-9_$]+")
+_EXECUTABLE_COMMENT = re.compile(r"/\*m?!", re.IGNORECASE)
+_UNCERTAIN_BOUNDARY = re.compile(r"""\\['"]|--\x7f|[0-9.](for|lock)\s""", re.IGNORECASE)
+_WRITING_WORDS = {"update", "delete", "share"}
 
 
 def _words(text: str) -> list[str]:
     return _WORD.findall(text.lower())
+
+
+def _is_ambiguous(text: str) -> bool:
+    """Returns true if MySQL may run a part that the scanner skips. That depends on its version and its sql_mode."""
+    if _EXECUTABLE_COMMENT.search(text):
+        return True
+    return bool(_UNCERTAIN_BOUNDARY.search(text)) and not _WRITING_WORDS.isdisjoint(_words(text))
 
 
 class Reads:
@@ -25,7 +35,8 @@ class Reads:
         return self._words is not None
 
     def add(self, sql: Sql) -> None:
-        if not (sql.text and sql.reads_or_sets_savepoints):  # the text is empty if the SDK has not seen it
+        # The text is empty if the SDK has not seen it.
+        if not (sql.text and sql.reads_or_sets_savepoints) or _is_ambiguous(sql.text):
             self.add_write()
         elif self._words is not None:
             self._words.update(_words(sql.text))

@@ -245,6 +245,7 @@ class Attempt(Transaction):
 
             # A failed try prevents the commit even if the application catches its error.
             try:
+                self.uses.check_begin(database.encoded_name, may_share=False)
                 self._add(branch)
                 self._require_session()
                 self._check_deadline(database, "begin")

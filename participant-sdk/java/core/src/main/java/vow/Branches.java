@@ -66,7 +66,7 @@ final class Branches {
 
   /** Admits a statement of the application, and notes it. {@code text} is null for a write of the SDK's own. */
   void beforeStatement(Branch branch, SqlText.Findings text) {
-    boolean isRead = text != null && text.isRead();
+    boolean isRead = text != null && text.isRead() && !text.isAmbiguous();
     transaction.check(() -> transaction.uses.beforeStatement(branch, isRead));
 
     if (isRead) {

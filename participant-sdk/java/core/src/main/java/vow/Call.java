@@ -73,7 +73,7 @@ public final class Call {
    * after a 4xx of the service's own handler, and after a 2xx that the service has marked as a failure, so that the
    * application can react to the response as usual.
    *
-   * @param responseHeaders returns the value of a header of the response, or null
+   * @param responseHeaders returns the values of a header of the response, separated by commas, or null
    * @param problem the body if its type is {@value #PROBLEM_TYPE}, or null
    * @throws VowException after any other failure
    */

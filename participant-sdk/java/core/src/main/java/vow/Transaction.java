@@ -212,7 +212,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
    *   HttpHeaders headers = response.headers();
    *   boolean isProblem = headers.firstValue("Content-Type").orElse("").startsWith(Call.PROBLEM_TYPE);
    *   byte[] problem = isProblem ? response.body() : null;
-   *   call.complete(response.statusCode(), name -> headers.firstValue(name).orElse(null), problem);
+   *   call.complete(response.statusCode(), name -> String.join(",", headers.allValues(name)), problem);
    * } catch (IOException error) {
    *   throw call.fail(error);
    * }

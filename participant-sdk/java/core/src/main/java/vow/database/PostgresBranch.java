@@ -85,7 +85,7 @@ final class PostgresBranch extends XaBranch {
     return "rollback prepared '" + preparedName() + "'";
   }
 
-  /** A notification has neither a transaction ID nor a lock before the commit. */
+  /** A notification or a changed setting has neither a transaction ID nor a lock. */
   @Override
   String hiddenEffectsQuery() {
     return """
@@ -94,8 +94,10 @@ final class PostgresBranch extends XaBranch {
           or pg_catalog.current_setting('vow.nonce', true) is distinct from '%s'
           or exists (select from pg_catalog.pg_locks where pid = pg_catalog.pg_backend_pid()
                      and (locktype = 'advisory' or locktype <> 'virtualxid' and mode <> 'AccessShareLock'))
-        union all select 'pg_notify'
-        union all select proname::text from pg_catalog.pg_proc where oid >= 16384 and prosrc ilike '%%notify%%'
+        union all select 'pg_notify' union all select 'set_config'
+        union all select proname::text from pg_catalog.pg_proc where oid >= 16384
+          and case prosrc when '' then pg_catalog.pg_get_functiondef(oid) else prosrc end
+              ~* 'notify|set_config|[[:<:]]set[[:>:]]'
         """.formatted(preparation.nonce());
   }
 

@@ -3,6 +3,7 @@ package vow.database;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.regex.Pattern;
 import vow.internal.Errors;
 
 /**
@@ -17,6 +18,9 @@ public final class SqlText {
   private static final List<String> QUERIES = List.of("select", "with", "show");
   /** In a query, these belong to a write or to FOR UPDATE. An insert or a merge has INTO. */
   private static final List<String> WRITING_WORDS = List.of("into", "update", "delete");
+  private static final Pattern EXECUTABLE_COMMENT = Pattern.compile("/\\*[Mm]?!");
+  private static final Pattern UNCERTAIN_BOUNDARY = Pattern.compile("(?i)\\\\['\"]|--\\x7f|[0-9.](for|lock)\\s");
+  private static final Pattern WRITE_OR_LOCK = Pattern.compile("(?i)\\b(update|delete|share)\\b");
 
   /** A statement on a savepoint. Its name is a string, or the object of JDBC. */
   public record SavepointCommand(Kind kind, Object name) {
@@ -42,6 +46,12 @@ public final class SqlText {
       if (sessionLock != null) {
         throw Errors.SESSION_LOCK.with(sessionLock, database.name());
       }
+    }
+
+    /** Returns true if MySQL may run a part that the scanner skips. That depends on its version and its sql_mode. */
+    public boolean isAmbiguous() {
+      return EXECUTABLE_COMMENT.matcher(sql).find()
+          || UNCERTAIN_BOUNDARY.matcher(sql).find() && WRITE_OR_LOCK.matcher(sql).find();
     }
   }
 

@@ -238,6 +238,6 @@ public final class VowFeignCapability implements Capability {
   }
 
   private static String header(Response response, String name) {
-    return response.headers().getOrDefault(name, List.of()).stream().findFirst().orElse(null);
+    return VowInterceptor.joined(response.headers().get(name));
   }
 }

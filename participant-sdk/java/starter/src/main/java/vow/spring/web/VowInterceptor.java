@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.net.URI;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import org.springframework.http.HttpHeaders;
 import org.springframework.http.HttpRequest;
@@ -99,8 +100,13 @@ public final class VowInterceptor implements ClientHttpRequestInterceptor {
     byte[] problem =
         isProblem(status, headers.getFirst(HttpHeaders.CONTENT_TYPE)) ? response.getBody().readAllBytes() : null;
 
-    call.complete(status, headers::getFirst, problem);
+    call.complete(status, name -> joined(headers.getValuesAsList(name)), problem);
     return problem == null ? response : new ResponseWithBody(response, new ByteArrayInputStream(problem));
+  }
+
+  /** Joins the values of a repeated header, as HTTP defines it. Ignoring any of them could hide a branch or a failure. */
+  static String joined(Collection<String> values) {
+    return values == null || values.isEmpty() ? null : String.join(",", values);
   }
 
   /** A response whose body has already been read. */
