@@ -100,6 +100,11 @@ func (c *call) run(ctx context.Context, send SendFunc) error {
 		case <-ctx.Done():
 			return t.leave(c.target, c.failure(ctx.Err()), noUpdate)
 		}
+
+		// A failed call has rolled its shared branch back, so this one would report that loss instead of the cause.
+		if earlier := t.firstFailure(); earlier != nil {
+			return t.leave(c.target, earlier, noUpdate)
+		}
 	}
 
 	response, err := send(ctx, c.headers(ctx))

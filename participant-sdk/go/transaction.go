@@ -282,6 +282,13 @@ func (t *transaction) failUnlessFunctionFails(err error) {
 	}
 }
 
+// firstFailure returns the first error that prevents the commit, or nil.
+func (t *transaction) firstFailure() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.failure
+}
+
 // record keeps the first failure, and the first one that is an Error. It requires t.mu.
 func (t *transaction) record(err error) {
 	if t.failure == nil {

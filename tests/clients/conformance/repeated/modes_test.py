@@ -3,7 +3,7 @@ import threading
 
 from conformance.branches import post
 from conformance.calls import Caller, Journal, fake_service, fixed_response, in_sequence
-from conformance.fixture import nightly, on_postgres
+from conformance.fixture import for_each_sdk, nightly, on_postgres
 from conformance.repeated.scenarios import (READ, RELEASE, RESERVE, CallsTest, at_host, for_each_released_sdk,
                                             for_each_sdk_that_sees_statements, on_both_servers, run)
 
@@ -25,19 +25,6 @@ class Modes(CallsTest):
 
         self.assert_rejected(run(initiator, work, attempts=3), "VOW-5060", BOTH_MODES)
         self.assertEqual(journal.final(service), [])
-
-    @on_postgres
-    def test_try_cannot_follow_a_write_that_it_would_miss(self, bank, initiator, service):
-        if "tcc" not in service.modes:
-            return
-
-        for mode in ("single", "shared"):
-            journal = Journal(bank)
-            attempt = {"tcc": {"try": [journal.write("tried")], "confirm": [], "cancel": []}}
-            work = in_sequence(service.call({"xa": [journal.write("created")]}), service.call(attempt))
-
-            self.assert_rejected(run(initiator, work, calls=mode), "VOW-5060")
-            self.assertEqual(journal.final(service), [])
 
     @on_postgres
     def test_separate_calls_may_use_different_rows(self, bank, initiator, service):
@@ -180,6 +167,19 @@ class Statements(CallsTest):
 
         self.assert_outcome(run(initiator, reverted(READ)), "committed")
         self.assertEqual(journal.final(initiator), ["kept"])
+
+
+@for_each_sdk
+class Tries(CallsTest):
+    @on_postgres
+    def test_try_cannot_follow_a_write_that_it_would_miss(self, bank, initiator, service):
+        for mode in ("single", "shared"):
+            journal = Journal(bank)
+            attempt = {"tcc": {"try": [journal.write("tried")], "confirm": [], "cancel": []}}
+            work = in_sequence(service.call({"xa": [journal.write("created")]}), service.call(attempt))
+
+            self.assert_rejected(run(initiator, work, calls=mode), "VOW-5060")
+            self.assertEqual(journal.final(service), [])
 
 
 @for_each_released_sdk

@@ -83,6 +83,14 @@ class Shared(CallsTest):
         self.assertEqual(journal.final(service), [])
 
     @on_postgres
+    def test_call_after_a_failed_one_is_not_sent(self, bank, initiator, _):
+        with fixed_response(500) as (failing, _), fixed_response(200, "1") as (later, received):
+            work = in_sequence({"url": failing, "work": {}, "ignore": True}, {"url": later, "work": {}})
+            self.assert_rejected(run(initiator, work, calls="shared"), "VOW-5020")
+
+        self.assertEqual(received, [])
+
+    @on_postgres
     def test_work_of_a_lost_response_prevents_the_commit(self, bank, _, service):
         journal, caller = Journal(bank), sharing_caller(bank)
         self.assert_listed(caller.call(service, "/serve", {"xa": [journal.write("first")]}))
