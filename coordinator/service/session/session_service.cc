@@ -161,7 +161,10 @@ void SessionService::close_session(txn::SessionNumber session) {
     debug(fmt::format("session {} closed by its client", session.value()));
 
   const txn::SessionNumber local_session = leader_.local_session(session);
-  if (leader_.delivery.has_session(local_session)) recovery_.on_session_closed();
+  if (leader_.delivery.has_session(local_session)) {
+    recovery_.on_session_closed();
+    transactions_.on_session_closed(local_session);
+  }
   leader_.delivery.close(local_session, leader_.monotonic_ms());
   leader_.owners.close(txn::session_index(local_session), leader_.monotonic_ms());
 

@@ -17,6 +17,10 @@ constexpr txn::Response backlog_full{txn::Verdict::overloaded, txn::Reason::back
 // A shared branch may take long to prepare, and a client suspects the node after 2 s without a response.
 constexpr std::uint64_t max_wait_for_votes_ms = 1'000;
 
+// A process that begins to serve a further resource closes its session, and then opens another. It keeps its shared
+// branches, although no session could prepare them in between.
+constexpr std::uint64_t max_session_gap_ms = 1'500;
+
 // Wraps the response to the commit of a transaction that has locks, so that `nothing_to_commit` waits for a
 // confirmation of the leadership. A read-only transaction writes no record that would confirm it, and a newer
 // leader may have granted the locks to another client while the transaction was reading.
@@ -387,10 +391,19 @@ bool TxnService::awaits_commit(const txn::Xid& xid) const {
   return decision && !decision->is_finished();
 }
 
+void TxnService::on_session_closed(txn::SessionNumber session) {
+  closed_at_ms_[session] = leader_.monotonic_ms();
+}
+
 void TxnService::tick() {
+  std::erase_if(closed_at_ms_, [this](const auto& closed) {
+    return leader_.monotonic_ms() >= closed.second + max_session_gap_ms;
+  });
+
   table_.tick(leader_.clock_ms());
   table_.sweep(leader_.clock_ms(), [this](const txn::OpenBranch& branch) {
-    return leader_.delivery.has_session(leader_.local_session(branch.session)) ||
+    const txn::SessionNumber session = leader_.local_session(branch.session);
+    return leader_.delivery.has_session(session) || closed_at_ms_.contains(session) ||
            leader_.delivery.is_served(branch.resource, branch.preparation);
   });
   waiters_.tick(leader_.monotonic_ms());

@@ -77,6 +77,9 @@ class TxnService {
   void on_forced(const txn::ForceBranch& force);
   void on_confirmed(const Delivery::Confirmed& event);
 
+  // Notes that the client has closed the session, which it also does in order to replace it.
+  void on_session_closed(txn::SessionNumber session);
+
   // Work that the leader drives in each iteration or tick.
   void tick();
   // Scans a batch of the decisions of earlier terms and resumes the unfinished ones.
@@ -161,7 +164,8 @@ class TxnService {
     std::uint32_t last_sequence = 0;
     std::uint64_t second = 0;  // when the session was allocated
   };
-  std::map<std::string, XidSession> xid_sessions_;  // by principal
+  std::map<std::string, XidSession> xid_sessions_;            // by principal
+  std::map<txn::SessionNumber, std::uint64_t> closed_at_ms_;  // of the sessions that may yet be replaced
   std::vector<txn::Xid> finished_;
   std::size_t finished_branches_ = 0;  // a new leader would resume them all
   std::uint64_t finished_since_ms_ = 0;

@@ -162,19 +162,27 @@ TEST_F(StatelessSharingTest, VoteNeedsAnAgent) {
 
 TEST_F(StatelessSharingTest, EndOfTheSessionRollsBackWithoutACommand) {
   open_agent();
-  request_commit();
   coordinator().sessions().close_session(holder);
-  node.advance(100);
+  node.advance(1'000);
+  request_commit();
+  node.advance(700);
 
   const txn::Response finished{Verdict::rolled_back, txn::Reason::enlistment_mismatch, 0};
   EXPECT_EQ(responses.at(0), finished);
   EXPECT_EQ(send_shared_vote(), finished);
 }
 
+TEST_F(StatelessSharingTest, BranchSurvivesTheGapBetweenTwoSessions) {
+  open_agent();
+  coordinator().sessions().close_session(holder);
+  node.advance(1'000);
+  EXPECT_EQ(send_shared_vote().verdict, Verdict::accepted);
+}
+
 TEST_F(StatelessSharingTest, RollbackDoesNotWaitForAnEndedSession) {
   roll_back(xid, 5'000);
   coordinator().sessions().close_session(holder);
-  node.advance(100);
+  node.advance(1'700);
   EXPECT_EQ(responses.at(0), (txn::Response{Verdict::rolled_back, txn::Reason::requested, 0}));
 }
 

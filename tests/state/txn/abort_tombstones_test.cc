@@ -37,7 +37,8 @@ TEST_F(UnconfirmedRollbackTest, DroppedOneMinuteAfterDeadlineIfUnserved) {
   const auto events = leader.output().outcome_events;
   ASSERT_THAT(events, SizeIs(1));
   EXPECT_TRUE(events[0].finished);
-  EXPECT_EQ(events[0].response, rolled_back(Reason::requested, 2)) << "the branches remain unfinished";
+  EXPECT_EQ(events[0].response, rolled_back(Reason::requested, 1))
+      << "the prepared branch remains unfinished";
   EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::deadline_exceeded))
       << "a late query still gets the outcome";
 }
