@@ -337,6 +337,7 @@ func (mysql) ListHiddenEffects(ctx context.Context, conn *sqlconn.Conn, b Branch
 	return queryColumn(ctx, conn, `SELECT routine_name FROM information_schema.routines
 		WHERE routine_type = 'FUNCTION' AND routine_schema <> 'sys'
 		UNION ALL SELECT routine_name FROM information_schema.role_routine_grants
+		UNION ALL SELECT '' FROM DUAL WHERE @@mandatory_roles <> ''
 		UNION ALL SELECT table_name FROM information_schema.views WHERE table_schema <> 'sys' LIMIT 1000000`)
 }
 

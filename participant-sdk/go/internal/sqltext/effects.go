@@ -8,7 +8,7 @@ import (
 
 var (
 	executableComment = regexp.MustCompile(`/\*[Mm]?!`)
-	uncertainBoundary = regexp.MustCompile(`(?i)\\['"]|--\x7f|[0-9.](for|lock)\s`)
+	uncertainBoundary = regexp.MustCompile(`(?i)\\['"]|--\x7f|[0-9.](for|lock)\b`)
 )
 
 // IsAmbiguous reports whether MySQL may run a part of the text that the scanner skips. That depends on its version and

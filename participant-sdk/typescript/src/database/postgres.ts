@@ -75,9 +75,9 @@ export class PostgresBranch extends Branch {
       or exists (select from pg_catalog.pg_locks where pid = pg_catalog.pg_backend_pid()
                  and (locktype = 'advisory' or locktype <> 'virtualxid' and mode <> 'AccessShareLock'))
       union all select 'pg_notify' union all select 'set_config'
-      union all select proname::text from pg_catalog.pg_proc where oid >= 16384
-        and case prosrc when '' then pg_catalog.pg_get_functiondef(oid) else prosrc end
-            ~* 'notify|set_config|[[:<:]]set[[:>:]]'`;
+      union all select proname::text from pg_catalog.pg_proc p where oid >= 16384 and prorettype <> 'trigger'::regtype
+        and case prosrc when '' then p::text ~ ':funcid (2078|3036) '
+            else prosrc ~* 'notify|set_config|(^|[;'']|begin|then|else|loop)[[:space:]]*set[[:space:]]' end`;
   }
 
   protected commitStatements(): string[] {

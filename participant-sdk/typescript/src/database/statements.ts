@@ -88,7 +88,7 @@ export function looksLikeRead(script: Script): boolean {
 /** Returns whether MySQL may run a part of the text that the scanner skips. That depends on its version and its sql_mode. */
 export function isAmbiguous(text: string): boolean {
   const hasExecutableComment = /\/\*m?!/i.test(text);
-  const hasUncertainBoundary = /\\['"]|--\x7f|[0-9.](for|lock)\s/i.test(text);
+  const hasUncertainBoundary = /\\['"]|--\x7f|[0-9.](for|lock)\b/i.test(text);
   return hasExecutableComment || (hasUncertainBoundary && /\b(update|delete|share)\b/i.test(text));
 }
 

@@ -30,7 +30,7 @@ import {
 const MAX_PARAMETER_DEPTH = 4;
 
 type Method = "query" | "execute";
-type Query = string | { sql: string; values?: unknown };
+type Query = string | { sql: string; values?: unknown; namedPlaceholders?: boolean };
 
 /** The members of the driver's pool that the SDK uses or replaces. */
 interface Pool extends EventEmitter, Record<Method, (query: Query, ...rest: unknown[]) => unknown> {
@@ -221,17 +221,18 @@ class SessionConnection extends EventEmitter {
 
   /** Returns the text to examine. It keeps its placeholders, unless the driver may replace them with names or SQL. */
   #textOf(method: Method, query: Query, values: unknown): string {
-    const sql = typeof query === "string" ? query : query.sql;
-    const parameters = values ?? (typeof query === "string" ? undefined : query.values);
+    const options = typeof query === "string" ? { sql: query } : query;
+    const { sql } = options;
+    const parameters = values ?? options.values;
 
     const hasOwnFormat = Boolean(Reflect.get(this.config, "queryFormat"));
-    if (method === "execute" || !(hasOwnFormat || sql.includes("??") || containsRawSql(parameters))) {
+    if (method === "execute" || !(hasOwnFormat || /\?\?|::/.test(sql) || containsRawSql(parameters))) {
       return sql;
     }
 
     // Unlike the pool's format(), that of a connection applies the options for named placeholders and own formats.
     const connection = Object.assign(Object.create(classes.Connection.prototype), { config: this.config });
-    return connection.format(sql, parameters);
+    return connection.format(sql, parameters, options.namedPlaceholders);
   }
 
   #runWithCallback(method: Method, query: Query, rest: unknown[]): object | void {
@@ -309,7 +310,9 @@ function containsRawSql(value: unknown, depth = 0): boolean {
   if (typeof value !== "object" || value === null || ArrayBuffer.isView(value) || depth > MAX_PARAMETER_DEPTH) {
     return false;
   }
-  return "toSqlString" in value || Object.values(value).some((member) => containsRawSql(member, depth + 1));
+
+  const members = value instanceof Set || value instanceof Map ? [...value.values()] : Object.values(value);
+  return "toSqlString" in value || members.some((member) => containsRawSql(member, depth + 1));
 }
 
 /** The driver reads the values during the call, and the SDK only later, so it copies them. */

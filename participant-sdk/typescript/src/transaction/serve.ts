@@ -213,7 +213,9 @@ function isStep(request: IncomingRequest): boolean {
 }
 
 function contextOf(request: IncomingRequest, name: string): Context {
-  const [header, secondHeader] = valuesOf(request, "vow-context");
+  // A comma separates repeated headers, but also the optional fields of one context.
+  const [header, ...rest] = valuesOf(request, "vow-context");
+  const secondHeader = rest.find((value) => parseContext(value));
   const xids = valuesOf(request, "tx_xid", "tx-xid");
 
   const context = parseContext(header ?? "");

@@ -27,6 +27,16 @@ class Modes(CallsTest):
         self.assertEqual(journal.final(service), [])
 
     @on_postgres
+    def test_context_may_list_several_resources_for_deadlock_detection(self, bank, _, service):
+        journal, caller = Journal(bank), Caller(bank, calls="single")
+        context = {"vow-context": f"1.{caller.xid}.{1:016x}.1700000000000.orders,stock"}
+        reply = caller.call(service, "/serve", {"xa": [journal.write("served")]}, headers=context)
+
+        self.assertEqual(reply.status, 200, reply)
+        self.assertEqual(caller.commit(), "committed")
+        self.assertEqual(journal.final(service), ["served"])
+
+    @on_postgres
     def test_separate_calls_may_use_different_rows(self, bank, initiator, service):
         for url, options in ((service.url, {"calls": "separate"}), (at_host(service, SEPARATE_HOST), {})):
             journal = Journal(bank)

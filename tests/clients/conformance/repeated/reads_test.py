@@ -71,8 +71,20 @@ class Reads(CallsTest):
     def test_changed_setting_counts_as_a_write(self, bank, _, service):
         change = "SELECT set_config('app.tenant', 'east', true)"
         service.database.query(f"CREATE OR REPLACE FUNCTION select_tenant() RETURNS text LANGUAGE sql AS $${change}$$")
-        for statement in (change, "SELECT select_tenant()"):
+        service.database.query("CREATE OR REPLACE FUNCTION go_east() RETURNS void LANGUAGE plpgsql "
+                               "AS $$BEGIN SET LOCAL app.tenant = 'east'; END$$")
+        for statement in (change, "SELECT select_tenant()", "SELECT go_east()"):
             self.assert_prepared(bank, service, statement)
+
+    @on_postgres
+    def test_read_does_not_wait_for_the_tables_of_other_functions(self, bank, _, service):
+        service.database.query("CREATE OR REPLACE FUNCTION count_entries() RETURNS bigint RETURN (SELECT count(*) FROM entry)")
+        locker = Caller(bank, calls="single")
+        locker.call(service, "/serve", {"xa": ["LOCK entry"]})
+
+        reply = Caller(bank, calls="single").call(service, "/serve", {"xa": [READ]})
+        self.assertEqual(locker.commit(), "committed")
+        self.assertEqual(reply.uses, {service.name: "r"}, reply)
 
     @nightly
     def test_function_that_a_role_grants_keeps_its_write(self):
@@ -89,7 +101,7 @@ class Reads(CallsTest):
 
     @on_databases("mysql")
     def test_ambiguous_text_keeps_its_lock(self, bank, _, service):
-        for ending in ("/*!99999 it's */ FOR UPDATE", "--\x7f it's\nFOR UPDATE", "AND 1 = 1.0FOR SHARE"):
+        for ending in ("/*!99999 it's */ FOR UPDATE", "--\x7f it's\nFOR UPDATE", "AND 1 = 1.0FOR/**/SHARE"):
             self.assert_prepared(bank, service, f"{READ} {ending}", LOCK_ROW)
 
         # An escaped quote alone is no reason to prepare.

@@ -331,6 +331,7 @@ class MySQLLink(Link[C]):
             "SELECT routine_name FROM information_schema.routines "
             "WHERE routine_type = 'FUNCTION' AND routine_schema <> 'sys' "
             "UNION ALL SELECT routine_name FROM information_schema.role_routine_grants "
+            "UNION ALL SELECT '' FROM DUAL WHERE @@mandatory_roles <> '' "
             "UNION ALL SELECT table_name FROM information_schema.views WHERE table_schema <> 'sys' "
             f"UNION ALL SELECT '' FROM DUAL WHERE {self._is_owned} AND @@transaction_isolation <> 'READ-COMMITTED' "
             "LIMIT 1000000"

@@ -9,7 +9,7 @@ from .._drivers.sql import Sql
 
 _WORD = re.compile(r"[a-z0-9_$]+")
 _EXECUTABLE_COMMENT = re.compile(r"/\*m?!", re.IGNORECASE)
-_UNCERTAIN_BOUNDARY = re.compile(r"""\\['"]|--\x7f|[0-9.](for|lock)\s""", re.IGNORECASE)
+_UNCERTAIN_BOUNDARY = re.compile(r"""\\['"]|--\x7f|[0-9.](for|lock)\b""", re.IGNORECASE)
 _WRITING_WORDS = {"update", "delete", "share"}
 
 

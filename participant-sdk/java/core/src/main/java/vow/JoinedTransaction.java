@@ -329,7 +329,9 @@ final class JoinedTransaction extends Transaction {
       xids.add(context.xid());
     }
 
-    if (xids.size() > 1 || Set.copyOf(contexts).size() > 1) {
+    // A comma separates repeated headers, but also the optional fields of one context.
+    long contextCount = contexts.stream().flatMap(value -> Names.parseContext(value).stream()).distinct().count();
+    if (xids.size() > 1 || contextCount > 1) {
       throw Errors.CONFLICTING_XIDS.with(name);
     }
     if (context != null) {

@@ -91,6 +91,7 @@ final class MysqlBranch extends XaBranch {
     return """
         SELECT routine_name FROM information_schema.routines WHERE routine_type = 'FUNCTION' AND routine_schema <> 'sys'
         UNION ALL SELECT routine_name FROM information_schema.role_routine_grants
+        UNION ALL SELECT '' FROM DUAL WHERE @@mandatory_roles <> ''
         UNION ALL SELECT table_name FROM information_schema.views WHERE table_schema <> 'sys' LIMIT 1000000
         """;
   }

@@ -19,7 +19,7 @@ public final class SqlText {
   /** In a query, these belong to a write or to FOR UPDATE. An insert or a merge has INTO. */
   private static final List<String> WRITING_WORDS = List.of("into", "update", "delete");
   private static final Pattern EXECUTABLE_COMMENT = Pattern.compile("/\\*[Mm]?!");
-  private static final Pattern UNCERTAIN_BOUNDARY = Pattern.compile("(?i)\\\\['\"]|--\\x7f|[0-9.](for|lock)\\s");
+  private static final Pattern UNCERTAIN_BOUNDARY = Pattern.compile("(?i)\\\\['\"]|--\\x7f|[0-9.](for|lock)\\b");
   private static final Pattern WRITE_OR_LOCK = Pattern.compile("(?i)\\b(update|delete|share)\\b");
 
   /** A statement on a savepoint. Its name is a string, or the object of JDBC. */
