@@ -30,7 +30,7 @@ VerdictError verdict_error(Verdict verdict, Reason reason) {
               "Retry the transaction."};
     case Reason::leader_changed:
       return {"VOW-2108", true,
-              "Retry the transaction; the SDK's run() does so automatically. If this is frequent, check `vow cluster status` and the nodes' logs."};
+              "Retry the transaction. If this is frequent, check `vow cluster status` and the nodes' logs."};
     case Reason::enlistment_mismatch:
       return {"VOW-2109", true,
               "Retry the transaction. If this is frequent, let the service's instances reach each other directly, and set VOW_INSTANCE_URL if an instance cannot discover its own address. If several processes share one port, keep connections alive, or let the proxy hash the xid."};
@@ -54,7 +54,7 @@ VerdictError verdict_error(Verdict verdict, Reason reason) {
               "No action is needed; a step takes effect at most once. `vow saga show` shows the saga's state."};
     case Reason::session_retired:
       return {"VOW-2116", true,
-              "Retry the transaction; the SDKs do so automatically. If the process was alive, look for long pauses and for network failures."};
+              "Retry the transaction. If the process was alive, look for long pauses and for network failures."};
     case Reason::history_lost:
       return {"VOW-2117", false,
               "Do not finish the branches manually. Follow docs/operate/runbooks/restore.md, in which `vow recover resolve` finds the outcome in the databases. If the cluster was started from a copy, stop it and restore from that copy with `vow backup restore`."};
