@@ -14,10 +14,13 @@ using txn::Verdict;
 using txn::VoteKind;
 using Kind = WorkRequest::Kind;
 
+// In half of the runs, stateless participants have no session, like those of release 0.2.0.
+bool Participant::can_share() const { return !is_stateless() || world_.options.seed % 2 == 0; }
+
 void Participant::on_start() {
   const std::string& resource = database_.resource();
   if (is_stateless()) {
-    keep_session({});
+    if (can_share()) keep_session({});
     return schedule_recovery();
   }
   if (is_agent()) {
@@ -66,6 +69,12 @@ bool Participant::is_expired(const txn::Xid& xid) const {
 }
 
 void Participant::work(const WorkRequest& request, std::function<void(WorkReply)> reply) {
+  if (request.kind == Kind::shared && !can_share()) {
+    WorkRequest separate = request;
+    separate.kind = Kind::writes;
+    return work(separate, std::move(reply));
+  }
+
   // A service cannot start work without the leader's time.
   const bool has_time = is_stateless() || leader_clock_ms() != 0;
   if (!has_time || is_expired(request.xid)) {

@@ -101,6 +101,7 @@ class Participant final : public Client {
   [[nodiscard]] txn::SessionNumber current_session() const {
     return session() ? session()->session : txn::SessionNumber();
   }
+  [[nodiscard]] bool can_share() const;
   [[nodiscard]] bool is_stateless() const { return behavior_.role == Role::stateless; }
   [[nodiscard]] bool is_agent() const { return behavior_.role == Role::agent; }
 
