@@ -95,9 +95,6 @@ class InjectedBugTest : public ::testing::TestWithParam<InjectedBug> {
 };
 
 TEST_P(InjectedBugTest, IsDetected) {
-  if (std::string_view(GetParam().name) == "rows_expire_before_decision")
-    GTEST_SKIP() << "the seed in first_seed_for() no longer detects this bug; find another";
-
   bugs::active = GetParam().name;
   std::uint64_t tried = 0;
   bool caught = false;

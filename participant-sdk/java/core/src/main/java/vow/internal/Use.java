@@ -20,7 +20,7 @@ public record Use(Kind kind, String holder) {
   private static final Pattern ELEMENT =
       Pattern.compile("((?:[A-Za-z0-9._-]|%[0-9A-F]{2})++)=(?:([rsw])|s:(" + HOLDER + "))");
 
-  /** Of two uses of one resource, the later kind prevails. */
+  /** Of two uses of one resource, the later kind takes precedence. */
   public enum Kind { READ, SHARED, WRITTEN }
 
   /** Returns the uses by the name of their resource. The names of this SDK's resources need no escapes. */
