@@ -186,8 +186,7 @@ void Delivery::handle_failure(Slot slot, const Report& report) {
 
   const bool has_voter_attempts_left =
       record.failures < options_.max_voter_failures && !record.key.is_registered_branch();
-  if (!has_voter_attempts_left) stop_preferring_voter(record);
-  if (report.reassign) record.voter = 0;
+  if (report.reassign || !has_voter_attempts_left) stop_preferring_voter(record);
 
   // A failure that needs an operator skips the short backoffs.
   constexpr std::uint8_t permanent_failures = 6;
@@ -207,10 +206,14 @@ void Delivery::handle_failure(Slot slot, const Report& report) {
   wheel_.add(table_, slot);
 }
 
-// The voter of a stateless participant's shared branch is no instance, and no agent can take its command.
+// Only the process that has an unprepared branch can finish it. Retries rotate through the instances of the
+// resource, so they would never return to a stateless participant, which is no instance.
 void Delivery::stop_preferring_voter(PendingCommand& record) const {
-  if (!record.key.is_unprepared() || is_served(resources_[record.resource].name, record.key))
-    record.voter = 0;
+  const Session* const voter = sessions_.find(txn::SessionNumber(record.voter));
+  const bool is_stateless = voter != nullptr && voter->find_instance(record.resource) == nullptr;
+  if (is_stateless && record.key.is_unprepared()) return;
+
+  record.voter = 0;
 }
 
 void Delivery::count_failure(PendingCommand& record, std::string error) {

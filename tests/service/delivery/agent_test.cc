@@ -43,6 +43,22 @@ TEST_F(DeliveryAgent, GetsNoOtherCommandAsAVoter) {
   EXPECT_EQ(sequences(service), Sequences{1});
 }
 
+TEST_F(DeliveryAgent, RollbackOfASharedBranchStaysWithItsStatelessParticipant) {
+  constexpr std::uint64_t stateless = 3;
+  open_agent();
+  open(service);
+  open(stateless, /*resources=*/{});
+  enqueue(make_command(txn::Action::rollback, 1, make_preparation("a", 0), /*voter=*/stateless));
+
+  for (std::uint32_t n = 0; n <= options.max_voter_failures; ++n) {
+    const std::vector<Command> received = commands(stateless);
+    ASSERT_EQ(received.size(), 1u) << "attempt " << n;
+    report(stateless, n == 0 ? reassign_report(received[0]) : failure_report(received[0], "it is busy"));
+    advance(1'000);
+  }
+  EXPECT_EQ(sequences(stateless), Sequences{1});
+}
+
 TEST_F(DeliveryAgent, WaitingTccCommandDoesNotBlockLaterOnes) {
   enqueue(make_tcc_commit(1));
   advance(10);

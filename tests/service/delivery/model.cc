@@ -77,7 +77,7 @@ void DeliverySimulation::step() {
 void DeliverySimulation::settle() {
   for (const std::string& resource : resources) open(Process::Behavior::good, {resource});
   const std::uint64_t until = now_ + 600'000;
-  const auto is_pending = [](const auto& entry) { return !entry.second.poisoned; };
+  const auto is_pending = [this](const auto& entry) { return is_executable(entry.second); };
   while (std::any_of(expected_.begin(), expected_.end(), is_pending)) {
     VOW_CHECK(now_ < until, "of {} commands pending, some executable ones are unconfirmed after 10 min",
               expected_.size());
@@ -92,6 +92,18 @@ void DeliverySimulation::settle() {
     advance(50);
     check();
   }
+}
+
+// Any instance can execute a command, except that for the unprepared branch of a stateless participant.
+bool DeliverySimulation::is_executable(const Expected& expected) const {
+  if (expected.poisoned) return false;
+
+  const txn::Instruction& instruction = expected.instruction;
+  const auto voter = processes_.find(instruction.session);
+  if (voter == processes_.end() || !instruction.preparation.nonce.is_zero()) return true;
+
+  const bool is_instance = std::ranges::count(voter->second.resources, instruction.resource) > 0;
+  return is_instance || voter->second.behavior == Process::Behavior::good;
 }
 
 void DeliverySimulation::advance(std::uint64_t ms) {
@@ -231,6 +243,7 @@ void DeliverySimulation::open(Process::Behavior behavior, const std::vector<std:
   }
   delivery_.open(session, request, now_);
   processes_[session].behavior = behavior;
+  processes_[session].resources = served;
 }
 
 txn::SessionNumber DeliverySimulation::any_session() {

@@ -56,12 +56,14 @@ class DeliverySimulation {
   };
   struct Process {
     enum class Behavior : std::uint8_t { mixed, good, fails, refuses, mute, idle } behavior = Behavior::mixed;
+    std::vector<std::string> resources;
     std::vector<Command> received;
     std::optional<PollToken> polling;
     std::uint64_t connection_id = 0;                 // the connection of its last poll
     std::optional<std::uint64_t> disconnected_at{};  // reset by a later poll
   };
 
+  [[nodiscard]] bool is_executable(const Expected& expected) const;
   void step();
   void advance(std::uint64_t ms);
   void take();
