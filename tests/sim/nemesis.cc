@@ -97,7 +97,10 @@ void Nemesis::partition_for(const Partition& partition, Time duration) {
 
 void Nemesis::split() {
   world_.record_event(Rare::partition_symmetric);
-  partition_for({pick_nodes(), {}, true, true}, jitter(random_, 3 * second));
+
+  // Compilers evaluate arguments in different orders, so each random value is drawn in its own statement.
+  const Time duration = jitter(random_, 3 * second);
+  partition_for({pick_nodes(), {}, true, true}, duration);
 }
 
 void Nemesis::one_way() {
@@ -118,8 +121,10 @@ void Nemesis::partial() {
 
 void Nemesis::flapping() {
   world_.record_event(Rare::partition_flapping);
-  flap({pick_nodes(), {}, true, random_.chance(0.7)}, random_.between(50, 800) * millisecond,
-       random_.between(3, 12));
+
+  const std::uint64_t times = random_.between(3, 12);
+  const Time period = random_.between(50, 800) * millisecond;
+  flap({pick_nodes(), {}, true, random_.chance(0.7)}, period, times);
 }
 
 void Nemesis::flap(const Partition& partition, Time period, std::uint64_t times) {
