@@ -138,8 +138,6 @@ constexpr std::array all = {
                 "recovery deletes the rows of a running saga"},
     InjectedBug{"rows_expire_before_finish", transactions,
                 "participants may delete the rows of an unfinished decision"},
-    InjectedBug{"rows_expire_before_decision", transactions,
-                "participants may delete the rows of a decision that later records have overtaken"},
     InjectedBug{"partial_scan_clears_findings", transactions,
                 "the first page of a scan clears the reported stuck branches"},
     InjectedBug{"new_leader_needs_no_scan", transactions,

@@ -53,9 +53,6 @@ std::vector<InjectedBug> simulator_bugs() {
 }
 
 std::uint64_t first_seed_for(const InjectedBug& bug) {
-  // This bug may need more than max_seeds. If the schedules change, find another seed with `./dev sim --inject`.
-  if (std::string_view(bug.name) == "rows_expire_before_decision") return 30'513'592'864'893;
-
   return bug.detector == InjectedBug::Detector::lost_backups ? first_seed_without_backups : 1'000'000;
 }
 

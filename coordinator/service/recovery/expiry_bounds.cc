@@ -42,7 +42,7 @@ void ExpiryBounds::advance(const txn::OpenTransactions& open, const txn::Decisio
 }
 
 bool ExpiryBounds::visit(const txn::OpenTransactions& open) {
-  if (open.count(txn::State::deciding) == 0 || VOW_INJECTED_BUG(rows_expire_before_decision)) return true;
+  if (open.count(txn::State::deciding) == 0) return true;
 
   open.for_each_in_page(page_, [this](const txn::Xid& xid, const txn::Transaction& transaction) {
     if (transaction.state != txn::State::deciding) return;

@@ -86,6 +86,23 @@ TEST_F(HoldTest, PausesOnlyTheCommitsOnItsResources) {
   EXPECT_EQ(metric_value("vow_holds_total", "intact"), 1);
 }
 
+TEST_F(HoldTest, PausedCommitKeepsItsRowsBeyondItsDeadline) {
+  ASSERT_FALSE(acquire({"a"}, {.limit_ms = 5'000}).is_pending());
+  const txn::Xid paused = coordinator().transactions().begin(/*timeout_s=*/1)->xid;
+  ASSERT_EQ(vote(paused, "a"), Verdict::accepted);
+  ASSERT_EQ(vote(paused, "b"), Verdict::accepted);
+  commit(paused);
+
+  // Another commit overtakes it, and advances the replicated time beyond its deadline.
+  node.advance(1'500);
+  ASSERT_EQ(outcome(commit_on("other")), Verdict::committed);
+  node.advance(2'500);
+
+  ASSERT_EQ(outcome(paused), Verdict::pending);
+  EXPECT_GT(finished_before("other"), paused.deadline_ms());
+  EXPECT_EQ(finished_before("a"), paused.deadline_ms());
+}
+
 TEST_F(HoldTest, PausesTheDecisionThatTheLastVoteOfASharedBranchCauses) {
   const txn::SessionNumber session = open_session({{"a"}});
   const txn::Xid xid = begin();
