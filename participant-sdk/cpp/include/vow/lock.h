@@ -110,8 +110,8 @@ class VOW_EXPORT lock_timeout : public error {
   using error::error;
 };
 
-/// Waiting for the lock would deadlock. The message lists the locks in the cycle. client::run() retries the
-/// transaction.
+/// Waiting for the lock would deadlock. The message lists the locks in the cycle. If the transaction allows
+/// retries, client::run() runs it again.
 class VOW_EXPORT deadlock : public error {
   using error::error;
 };

@@ -15,7 +15,7 @@ from conformance.equivalence.rejections import CALL_FAILED, Prediction
 from conformance.equivalence.tables import READ_RESULT, Connection, Rows, create_table
 from conformance.program import Database
 
-TABLE = "cell"
+TABLE = "amounts"
 MIN_SERVICES = 3
 WORKERS = 3  # each nested callback takes a connection from its service's pool
 TIMEOUT_MS = 60_000
