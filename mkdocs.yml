@@ -160,6 +160,7 @@ nav:
           - operate/runbooks/dump.md
           - operate/runbooks/database-failover.md
           - operate/runbooks/change-a-schema.md
+          - operate/runbooks/replace-a-database.md
           - operate/runbooks/retire-a-service.md
           - operate/runbooks/seata.md
           - On Kubernetes:

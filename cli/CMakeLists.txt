@@ -9,7 +9,7 @@ vow_library(cli
     commands/config.cc commands/config_flags.cc commands/explain.cc commands/flags.cc commands/history.cc commands/lock.cc
     commands/outbox.cc commands/participants.cc commands/saga.cc commands/saga_start.cc commands/serve.cc
     commands/status.cc commands/tx.cc commands/version.cc
-    databases/audit/audit.cc databases/audit/lost_work.cc databases/database_flags.cc databases/doctor/doctor.cc
+    databases/adopt/adopt.cc databases/audit/audit.cc databases/audit/lost_work.cc databases/database_flags.cc databases/doctor/doctor.cc
     databases/check/check_report.cc databases/check/endpoint.cc databases/check/service_call.cc databases/check/table_checksums.cc
     databases/doctor/doctor_orphans.cc databases/dump/dump.cc databases/orphans.cc
     recovery/backup.cc recovery/collect.cc recovery/old_sessions.cc recovery/recover.cc recovery/resolve.cc
@@ -17,7 +17,7 @@ vow_library(cli
     client/addresses.cc client/api_client.cc client/context.cc client/history_query.cc client/ids.cc client/listing.cc
     client/routing.cc client/search.cc commands/lock_run.cc
     databases/audit/audit_rules.cc databases/doctor/checklist.cc databases/outcome_query.cc databases/outcome_router.cc
-    databases/audit/restores.cc
+    databases/adopt/foreign_state.cc databases/audit/restores.cc databases/doctor/guard_views.cc
     databases/dump/directory.cc databases/dump/mysql_dump.cc databases/dump/postgres_dump.cc databases/dump/sqlite_dump.cc
     databases/dump/tool.cc
     errors/catalog.cc errors/error.cc errors/explanations.cc

@@ -136,6 +136,7 @@ void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve
   add_cluster(app, context);
   add_status(app, context);
   add_participants(app, context);
+  add_database(app, context);
   add_doctor(app, context);
   add_check(app, context);
   add_audit(app, context);

@@ -65,6 +65,10 @@ class ServerDatabase final : public ParticipantDatabase {
     return branches;
   }
 
+  bool roll_back(const preparation& id) override { return adapter_->finish_listed(id, /*is_commit=*/false); }
+
+  const sql::Dialect* server_syntax() override { return &store().syntax(); }
+
   std::vector<FinishedBranch> finished(const FinishedQuery& query) override {
     std::vector<FinishedBranch> branches;
     const sql::RunFunction run = [&](const std::string& sql) { return connection().run(sql); };

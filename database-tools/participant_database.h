@@ -73,6 +73,10 @@ class ParticipantDatabase {
   virtual void create_table(const sql::TableSchema& schema) = 0;
   // Returns the prepared branches, oldest first if ages are known.
   virtual std::vector<PreparedBranch> prepared() = 0;
+  // Rolls back a prepared `xa` branch. Returns false if it is missing, or if this kind of database has none on a server.
+  virtual bool roll_back(const preparation& /*id*/) { return false; }
+  // Returns the server's SQL dialect, or null for SQLite.
+  [[nodiscard]] virtual const sql::Dialect* server_syntax() { return nullptr; }
   // Returns finished branches or saga steps, newest first. A cancelled step was refused or compensated.
   virtual std::vector<FinishedBranch> finished(const FinishedQuery& query) = 0;
   bool has_table(const std::string& table) {

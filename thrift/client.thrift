@@ -818,7 +818,10 @@ struct BranchResolution {
 /** One instruction for each branch, in the order of the request. */
 struct ReconcileResponse {
   1: list<BranchResolution> resolutions = [],
-  /** True in recovery mode. Delete no rows then, or if the call fails, because they may be the only evidence of a commit. */
+  /**
+   * True in recovery mode, and while the database is behind. Delete no rows then, or if the call fails, because they
+   * may be the only evidence of a commit.
+   */
   2: bool keep_rows = false,
   /**
    * Time in Unix milliseconds. All commits on the resource with an earlier deadline have finished. Keep the rows of
@@ -836,10 +839,56 @@ struct ReconcileResponse {
    */
   5: optional bool wants_table_id,
   /**
-   * For an agent: true if the resource's services or stateless participants have sent the same `table_id`. A branch that
-   * is missing from the agent's database is then not prepared elsewhere.
+   * For an agent: true if the resource's services or stateless participants have sent the same `table_id`, and the
+   * database is not behind. A branch that is missing from the agent's database is then not prepared elsewhere.
    */
   6: optional bool table_id_confirmed,
+}
+
+/** The numbers that identify a resource's database. */
+struct DatabaseState {
+  /** Random ID in the table vow_branch; -1 if the database has none, and 0 if it is unknown. */
+  1: i64 table_id = 0 (min = "-1", max = "9007199254740991"),
+  /** The latest position that an agent has stored for the resource and this cluster; 0 if there is none. */
+  2: i64 position = 0 (max = "9007199254740991"),
+}
+
+/**
+ * One of the two requests of a check. The first has neither `expected` nor `found`. The process then reads its
+ * database, and sends both.
+ */
+struct CheckDatabaseRequest {
+  1: string resource (check = "name", max = "64"),
+  /** Display name of the process. */
+  2: string process (min = "1", max = "256"),
+  /** Copied from the response to the first request. */
+  3: optional DatabaseState expected,
+  /** Read after that response. An agent reads it in a write that the synchronous standbys have acknowledged. */
+  4: optional DatabaseState found,
+  /** On PostgreSQL: the role that prepares and finishes the branches of this process. */
+  5: string role = "" (max = "128"),
+  6: bool is_superuser = false,
+  /** True if the process leaves its prepared branches to an agent. */
+  7: bool is_stateless = false,
+  8: bool is_agent = false,
+  /** For an agent: the latest `next_position` that it has stored. */
+  9: optional DatabaseState stored,
+  /** True if the previous check has accepted this service, which may have worked in this database since then. */
+  10: bool was_accepted = false,
+}
+
+/** The database that the cluster accepts, and the result of a check. */
+struct CheckDatabaseResponse {
+  1: i64 cluster_id = 0,
+  2: DatabaseState expected,
+  /** For an agent: the position to store, unless its database is behind `expected`. 0 keeps the present one. */
+  3: i64 next_position = 0,
+  /** Set if the process must not use the database. It states the cause and the remedy. */
+  4: optional string wrong_database,
+  /** Set if no agent could finish the branches of a stateless participant. It states the cause and the remedy. */
+  5: optional string wrong_role,
+  /** True if the database is accepted, but a stateless participant must repeat the check before its next branch. */
+  6: bool is_provisional = false,
 }
 
 // Operators
@@ -1483,8 +1532,35 @@ struct ForceBranchRequest {
   5: string reason (min = "1", max = "1024"),
 }
 
-/** Request to forget a resource. */
-struct RetireResourceRequest {
+/**
+ * One of the requests with which an operator makes a database that of a resource. As in a check, the first one has
+ * neither `expected` nor `found`.
+ */
+struct AdoptDatabaseRequest {
+  1: string resource (check = "name", max = "64"),
+  2: optional DatabaseState expected,
+  3: optional DatabaseState found,
+  /** True to check that the database can be adopted, without changing anything. */
+  4: bool dry_run = false,
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  5: string operator_name (min = "1", max = "128"),
+  /** Justification, for the audit log. */
+  6: string reason (min = "1", max = "1024"),
+}
+
+/** The state of a resource before the request. */
+struct AdoptDatabaseResponse {
+  1: i64 cluster_id = 0,
+  /** The database that the cluster accepts. */
+  2: DatabaseState expected,
+  /** A position that follows those of all databases of the resource. */
+  3: i64 next_position = 0,
+  /** True if a running agent shows that `found` is the resource's present database, which processes may be using. */
+  4: bool is_accepted = false,
+}
+
+/** Admin action on a resource. */
+struct ResourceRequest {
   1: string resource (check = "name", max = "64"),
   /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
   2: string operator_name (min = "1", max = "128"),
@@ -2120,6 +2196,12 @@ service Coordinator {
    */
   ReconcileResponse reconcile(1: ReconcileRequest request) throws (1: Error error)
     (http = "POST /v1/reconcile", role = "participant", idempotent = "true", leader_only = "true", reserved = "true"),
+  /**
+   * Checks that a process is connected to the resource's database, and not to a copy or to another one, and that its
+   * branches could be finished. Release 0.2.0 lacks this call.
+   */
+  CheckDatabaseResponse check_database(1: CheckDatabaseRequest request) throws (1: Error error)
+    (http = "POST /v1/check-database", role = "participant", idempotent = "true", leader_only = "true", reserved = "true"),
 
   // Sagas
 
@@ -2292,10 +2374,19 @@ service Coordinator {
     (http = "GET /v1/resources", role = "viewer", expensive = "true", prefer_leader = "true"),
   /**
    * Forgets a resource, with its findings and its table ID. This finishes no branch. Fails while a process serves the
-   * resource.
+   * resource, or while its database has a finding about lost work.
    */
-  Empty retire_resource(1: RetireResourceRequest request) throws (1: Error error)
+  Empty retire_resource(1: ResourceRequest request) throws (1: Error error)
     (http = "POST /v1/resources/{resource}/retire", role = "operator", leader_only = "true"),
+  /**
+   * Accepts a database for a resource, and ends the findings about its earlier one. Fails while another database of
+   * the resource is in use. `vow database adopt` also prepares the database.
+   */
+  AdoptDatabaseResponse adopt_database(1: AdoptDatabaseRequest request) throws (1: Error error)
+    (http = "POST /v1/resources/{resource}/adopt", role = "operator", leader_only = "true"),
+  /** Ends the findings about past damage to a resource's database. Fails while a restored one is in use. */
+  Empty acknowledge_findings(1: ResourceRequest request) throws (1: Error error)
+    (http = "POST /v1/resources/{resource}/acknowledge", role = "operator", leader_only = "true"),
   /** Returns this node's view of the cluster. */
   ClusterInfo show_cluster(1: Empty request) throws (1: Error error)
     (http = "GET /v1/cluster", role = "participant, initiator, viewer"),

@@ -211,14 +211,24 @@ struct RememberedResource {
   4: bool active,
   /** An agent has scanned it with this ID or an earlier one, so the record stays until the resource is retired. */
   5: bool pinned,
-  /** A service has started, failed to scan, or scanned without a table ID, and no participant has sent one since. */
-  6: bool unidentified_service,
-  /** A service has reported a table ID. */
+  /** A service has served it. This matters only until the table ID is confirmed. */
+  6: bool has_service,
+  /** A participant has reported the table ID, or an operator has adopted it. */
   7: bool confirmed,
-  /** It has the finding `barrier_table_changed`. */
+  /** Written only by release 0.2.0. It has the same meaning as `misplaced_work`. */
   8: bool table_changed,
-  /** A stateless participant has recently voted from another database. */
-  9: bool misplaced_vote,
+  /** A participant has worked in another database, and no operator has acknowledged that. */
+  9: bool misplaced_work,
+  /** Version 3. A position that its database has reached. */
+  10: i64 position,
+  /** Version 3. Its database has gone back to `restored_position`, and no operator has adopted it. */
+  11: bool restored,
+  12: i64 restored_position,
+  /** Version 3. The interval whose commits a database has lacked, until an operator acknowledges that. */
+  13: i64 lost_after_ms,
+  14: i64 lost_before_ms,
+  /** Version 3. The working tables of gh-ost or Spirit that an agent has seen, until an operator acknowledges them. */
+  15: string working_tables,
 }
 
 /** Version 2. */

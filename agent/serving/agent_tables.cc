@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/types/xid.h"
+#include "database-tools/position_row.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
 #include "relay/outbox/binding.h"
 
@@ -15,6 +16,13 @@ constexpr std::int64_t recent_commit_ms = 3'600'000;
 
 std::string table_id_condition(std::int64_t id) {
   return fmt::format("xid = '{}' and branch = 'id' and nonce = {}", txn::to_string(txn::Xid()), id);
+}
+
+// Changes a column without an index, so that PostgreSQL can reclaim the old versions without a vacuum.
+bool change_table_id_row(const sql::RunFunction& run, const std::string& table, std::int64_t id) {
+  const std::string update =
+      fmt::format("update {} set deadline = deadline + 1 where {}", table, table_id_condition(id));
+  return run(update).affected_rows > 0;
 }
 
 }  // namespace
@@ -85,15 +93,45 @@ void AgentTables::bind_outbox_for_development(std::uint32_t cluster_id) {
   });
 }
 
-// Changes a column without an index, so that PostgreSQL can reclaim the old versions without a vacuum.
 bool AgentTables::update_table_id_row(std::int64_t id) {
   bool is_updated = false;
   store_.if_table_exists(sql::branch_schema, [&](const sql::RunFunction& run, const std::string& name) {
-    const sql::query_result updated =
-        run(fmt::format("update {} set deadline = deadline + 1 where {}", name, table_id_condition(id)));
-    is_updated = updated.affected_rows > 0;
+    is_updated = change_table_id_row(run, name, id);
   });
   return is_updated;
+}
+
+bool AgentTables::has_marker_table() {
+  bool exists = false;
+  store_.if_table_exists(sql::marker_schema, [&](const sql::RunFunction& /*run*/,
+                                                 const std::string& /*name*/) { exists = true; });
+  return exists;
+}
+
+// All statements use one connection, and so one database.
+record::store::identity AgentTables::advance_position(const wire::CheckDatabaseResponse& cluster) {
+  const PositionRow row(store_.syntax(), resource_, static_cast<std::uint32_t>(cluster.cluster_id));
+  const wire::DatabaseState& expected = cluster.expected;
+
+  std::optional<record::store::identity> proven;
+  store_.with_replicated_table("storing the position", [&](const sql::RunFunction& run) {
+    record::store::identity found = row.read(run);
+
+    const bool is_current = found.table_id == expected.table_id && found.position >= expected.position;
+    if (is_current && cluster.next_position > found.position) {
+      if (found.position == 0) run(row.insert_sql());
+      run(row.raise_sql(cluster.next_position, expected.position));
+      found.position = cluster.next_position;
+    }
+
+    // A read proves nothing. It may show a position that a failover can still lose, or come from a former primary, which
+    // would look as if it had been restored. Neither server acknowledges a later write.
+    if (change_table_id_row(run, "vow_branch", found.table_id)) proven = found;
+  });
+  if (!proven) throw std::runtime_error("its table vow_branch has been dropped or emptied");
+
+  store_.read_role(*proven);
+  return *proven;
 }
 
 // Neither old markers nor the expiry bound are evidence, because they outlive a move of the resource. A row with

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "participant-sdk/cpp/databases/sql/branch_table.h"
+#include "thrift/gen/client/client_types.h"
 
 namespace vow::agent {
 
@@ -29,6 +30,11 @@ class AgentTables {
   void bind_outbox_for_development(std::uint32_t cluster_id);
   // Commits a change to the row of the table ID. Returns false if the database has another ID, or none.
   [[nodiscard]] bool update_table_id_row(std::int64_t id);
+  // Returns true if vow_xa exists. Reads only the catalog, and so waits for no table lock.
+  [[nodiscard]] bool has_marker_table();
+  // Stores the cluster's next position, unless the database is another one or is behind. Returns the identity after
+  // that, which the synchronous standbys then have too.
+  [[nodiscard]] record::store::identity advance_position(const wire::CheckDatabaseResponse& cluster);
   // Returns true if vow_xa shows a recent commit of this resource in the cluster. Throws if the table is missing.
   [[nodiscard]] bool has_commits(std::uint32_t cluster_id);
   // Returns true if vow_xa shows a commit of the branch, which only a probe can prove. Throws as above.

@@ -99,11 +99,14 @@ void DatabaseMonitor::check_database() {
 
     if (is_replica_) {
       set_condition({.setup_error = describe(writable_replica().what()), .is_replica = true});
-    } else if (tables_.update_table_id_row(found_table_id_)) {
-      set_condition({.table_id = found_table_id_});
-    } else {
+    } else if (!tables_.update_table_id_row(found_table_id_)) {
       found_table_id_ = 0;
       set_condition({.setup_error = describe("its table vow_branch has been dropped or replaced")});
+    } else if (!tables_.has_marker_table()) {
+      // Keep the table ID. Another set_up() would create an empty table, and so hide the loss of the markers.
+      set_condition({.setup_error = describe("vow_xa has been dropped; run `vow doctor --fix`")});
+    } else {
+      set_condition({.table_id = found_table_id_});
     }
     failing_since_.reset();
   } catch (const std::exception& cause) {

@@ -56,11 +56,12 @@ void ServedDatabase::finish_missing_branch(const preparation& id, bool commits) 
   const std::int64_t table_id = monitor_.condition().table_id;
   if (!is_confirmed_by_leader(id, table_id) && !tables_.has_marker(id)) {
     throw error(
-        {.code = codes::agent_in_the_wrong_database,
-         .message = fmt::format(
-             "{} is not prepared in {}, and no participant of {} has reported that database: {}", id.name(),
-             url_, name_, commits ? "it is elsewhere, or lost" : "its rollback cannot be confirmed"),
-         .remedy = "compare the agent's url for this resource with the service's, or start the service",
+        {.code = codes::wrong_database,
+         .message = fmt::format("{} is not prepared in {}, and that database is behind, or no participant of "
+                                "{} has reported it: {}",
+                                id.name(), url_, name_,
+                                commits ? "it is elsewhere, or lost" : "its rollback cannot be confirmed"),
+         .remedy = "see `vow status`, and compare the agent's url for this resource with the service's",
          .xid = id.xid,
          .outcome = outcome::unknown});
   }

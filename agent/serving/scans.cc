@@ -1,4 +1,5 @@
 // The agent's part in the recovery scans, through which each cluster accepts or rejects its database.
+#include <algorithm>
 #include <stdexcept>
 
 #include <fmt/format.h>
@@ -14,9 +15,14 @@ bool ServedDatabase::try_scan(const ScanSteps& steps, Identity& identity) {
   identity.table_id = current.table_id;
   if (current.is_replica) throw std::runtime_error(current.error());
 
+  if (current.table_id != 0) check_database(/*only_unchecked=*/true);
+  identity.is_rejected = std::ranges::any_of(core_->clusters().sessions(), [this](const auto& session) {
+    return is_accepted_in(session.cluster_id()) == false;
+  });
+
   // Finish the branches of an unusable database too, because the monitor may be waiting for a table lock that waits
   // for these branches. This is no scan: the database may be another one, and must then clear no findings.
-  if (current.table_id == 0) {
+  if (current.table_id == 0 || identity.is_rejected) {
     steps.finish_orphans();
     if (!current.setup_error.empty()) throw std::runtime_error(current.setup_error);
     return false;
@@ -65,18 +71,19 @@ void ServedDatabase::on_scan(std::uint32_t cluster_id, std::int64_t table_id,
 
   if (response->wrong_database) {
     const error cause(
-        {.code = codes::agent_in_the_wrong_database,
+        {.code = codes::wrong_database,
          .message = fmt::format(
              "cluster {} knows this resource in another database, or with another vow_branch", cluster_id),
          .remedy = fmt::format("correct the url; or, if the resource has moved here or vow_branch was "
-                               "emptied, run `vow participants retire {} --reason ...`",
+                               "emptied, run `vow database adopt --db {}=URL`",
                                name_),
          .xid = {}});
     set_rejection(cluster_id, table_id, cause.what());
     return;
   }
 
-  register_in(cluster_id, table_id);
+  // A copy has the right table ID, so only a check can reject it. Its acceptance starts another scan.
+  if (is_accepted_in(cluster_id) == true) register_in(cluster_id, table_id);
 }
 
 // Registers only after the acceptance, because the row lets stateless participants prepare in this database.

@@ -23,9 +23,12 @@ ServedDatabase::ServedDatabase(client& owner, std::string resource_name, const D
   server_.adapter->attach(name_, [core = core_.get()] { core->on_connected(); });
   core_->add({name_, *server_.adapter, no_actions_, has_actions_, *this});
   monitor_.start([this] { withdraw_where_denied(); });
+  periodic_checks_.emplace(options.check_interval, [this] { check_database(/*only_unchecked=*/false); });
 }
 
 ServedDatabase::~ServedDatabase() {
+  stop_checks_.request_stop();
+  periodic_checks_.reset();
   monitor_.stop();
   core_->remove(name_);
   server_.adapter->detach();

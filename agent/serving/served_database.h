@@ -1,6 +1,6 @@
 // A database whose resource an agent serves: phase two, scans and expiry (docs/operate/agent.md).
 //
-//                 settings and tables are in order          a cluster accepts a scan
+//                 settings and tables are in order      a cluster accepts a check and a scan
 //     unusable ─────────────────────────────────▶ usable ────────────────────────────▶ served
 //        ▲                                         │  ▲                                 │  │
 //        │                                         │  └── wrong_database, or no grant ──┘  │
@@ -9,12 +9,11 @@
 //
 // In the wrong database, a prepared branch is missing, and so looks as if it had been rolled back. An agent with a
 // wrong URL would confirm such rollbacks, while the real branches kept their locks unnoticed. Two rules prevent that.
-// Both use the table ID, a random number in Vow's tables that identifies a database.
 //
-// First, each scan of the prepared branches carries that ID. The leader compares it with the one that it knows for the
-// resource, and the agent announces the resource only to the clusters that have accepted it (scans.cc). But a leader
-// that knows no ID yet accepts any. So second, the agent confirms a command for a missing branch only if it finds the
-// branch's marker, or if the leader states that the resource's services have the same ID (finish_branch.cc).
+// First, the agent checks its database with each cluster every second (positions.cc), and announces the resource only
+// to the clusters that have accepted that check and a scan (scans.cc). But a leader that knows no database yet accepts
+// any. So second, the agent confirms a command for a missing branch only if it finds the branch's marker, or if the
+// leader states that the resource's services have the same table ID (finish_branch.cc).
 //
 // Even an unusable database has its orphaned branches finished, unless it is a replica. Each database has its
 // own threads and connections, so its failure delays no other.
@@ -25,7 +24,9 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
+#include <stop_token>
 #include <string>
 
 #include "agent/serving/agent_tables.h"
@@ -66,6 +67,19 @@ class ServedDatabase final : public sdk::ResourceRole {
     std::uint64_t generation = 0;  // of the database's condition
     std::string rejection;         // empty if the cluster has accepted the database
   };
+
+  // The latest check with a cluster. It counts only until the table ID changes.
+  struct Check {
+    std::uint64_t generation = 0;
+    bool is_accepted = false;
+  };
+
+  // These are defined in positions.cc.
+  // Checks the database with each connected cluster, or only with those that have no verdict yet.
+  void check_database(bool only_unchecked);
+  void check_database_in(sdk::CoordinatorSession& session, const DatabaseMonitor::Condition& current);
+  // Returns whether the cluster has accepted the database, or nothing if it has not checked it.
+  [[nodiscard]] std::optional<bool> is_accepted_in(std::uint32_t cluster_id) const;
 
   // These are defined in finish_branch.cc.
   void finish_branch(const preparation& id, bool commits);
@@ -110,9 +124,16 @@ class ServedDatabase final : public sdk::ResourceRole {
     std::atomic<std::uint64_t> failures{0};
   } counters_;
 
-  mutable std::mutex mutex_;  // guards the next two members; never held during a call of the client
+  mutable std::mutex mutex_;  // guards the next three members; never held during a call of the client
   std::map<std::uint32_t, Verdict> verdicts_;      // by cluster ID
+  std::map<std::uint32_t, Check> checks_;          // by cluster ID
   std::set<std::uint32_t> clusters_with_commits_;  // as of the latest scan
+
+  std::mutex check_mutex_;                               // held during a check; guards the next member
+  std::map<std::uint32_t, wire::DatabaseState> stored_;  // the latest position, by cluster ID
+  std::stop_source stop_checks_;
+  // Separate from the monitor, so that a slow cluster never delays the withdrawal of a failing database.
+  std::optional<sdk::PeriodicTask> periodic_checks_;
 };
 
 }  // namespace vow::agent

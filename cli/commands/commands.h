@@ -35,6 +35,7 @@ void add_cluster(CLI::App& app, Context& context);
 void add_placement(CLI::App& group, Context& context);
 void add_status(CLI::App& app, Context& context);
 void add_participants(CLI::App& app, Context& context);
+void add_database(CLI::App& app, Context& context);
 void add_doctor(CLI::App& app, Context& context);
 void add_check(CLI::App& app, Context& context);
 void add_audit(CLI::App& app, Context& context);

@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "cli/client/routing.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/flags.h"
 #include "cli/databases/database_flags.h"
+#include "cli/databases/outbox_binding.h"
 #include "cli/format/table.h"
 #include "cli/format/time.h"
 #include "common/base/strings.h"
@@ -74,16 +74,6 @@ std::vector<OutboxEntry> read_outbox_rows(ParticipantDatabase& target, const std
                        .problem = fields.at(7) ? std::optional(to_printable(fields.at(7))) : std::nullopt});
   }
   return entries;
-}
-
-sql::BindingRows binding_rows(ParticipantDatabase& target) {
-  const auto query = [&target](const std::string& statement) { return target.query(statement); };
-  // A failover must not bring back the former binding after the command has reported success.
-  const auto execute = [&target](const std::string& statement) {
-    target.execute_replicated({statement}, std::chrono::seconds(10));
-    return sql::query_result();
-  };
-  return {query, execute, std::to_string(now_ms())};
 }
 
 // A user who may only inspect the messages need not have access to vow_fence.
@@ -252,13 +242,6 @@ Exit drop_message(const Context& context, const OutboxFlags& flags) {
   throw CommandFailed({fmt::format("cannot drop message {}", vow::quoted(flags.id)), "",
                        "it is not in the outbox", "It may have been delivered. See `vow outbox list`.",
                        codes::message_not_dropped});
-}
-
-// Returns the ID of the cluster that grants the relays' locks.
-std::uint32_t home_cluster_id(const Context& context) {
-  const auto cluster =
-      route_to_home(context).client().call_leader("cannot identify the cluster", calls::show_cluster);
-  return static_cast<std::uint32_t>(cluster->home_cluster_id);
 }
 
 Exit bind_outbox(const Context& context, const OutboxFlags& flags) {

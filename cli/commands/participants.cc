@@ -82,7 +82,7 @@ Listing participants(const Context& context) {
 }
 
 Exit retire_resource(const Context& context, const ParticipantFlags& flags) {
-  auto request = context.admin_request<wire::RetireResourceRequest>("retire a resource");
+  auto request = context.admin_request<wire::ResourceRequest>("retire a resource");
   request.resource = flags.resource;
 
   const auto reply =

@@ -1,5 +1,6 @@
 #include "common/base/units.h"
 
+#include <chrono>
 #include <limits>
 #include <span>
 
@@ -71,6 +72,17 @@ std::string humanize_duration(std::uint64_t ms) {
   if (s < 3600) return fmt::format("{}m {}s", s / 60, s % 60);
   if (s < 86'400) return fmt::format("{}h {}m", s / 3600, s / 60 % 60);
   return fmt::format("{}d {}h", s / 86'400, s / 3600 % 24);
+}
+
+std::string format_utc(std::uint64_t time_ms) {
+  const std::chrono::sys_seconds time{std::chrono::seconds(time_ms / 1'000)};
+  const auto day = std::chrono::floor<std::chrono::days>(time);
+  const std::chrono::year_month_day date{day};
+  const std::chrono::hh_mm_ss clock{time - day};
+
+  return fmt::format("{}-{:02}-{:02} {:02}:{:02}:{:02} UTC", static_cast<int>(date.year()),
+                     static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
+                     clock.hours().count(), clock.minutes().count(), clock.seconds().count());
 }
 
 }  // namespace vow

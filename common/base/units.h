@@ -20,5 +20,7 @@ namespace vow {
 
 // Formats a rounded duration for display: `3.4s`, `2m 10s`.
 [[nodiscard]] std::string humanize_duration(std::uint64_t ms);
+// Formats a Unix time in whole seconds: `2027-01-08 21:07:44 UTC`.
+[[nodiscard]] std::string format_utc(std::uint64_t time_ms);
 
 }  // namespace vow

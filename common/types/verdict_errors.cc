@@ -93,7 +93,7 @@ VerdictError verdict_error(Verdict verdict, Reason reason) {
               "Prepare a separate branch in each request. Start sagas from a native transaction."};
     case Reason::resource_unserved:
       return {"VOW-2129", true,
-              "Start `vow agent` with `serve = true` for the resource. If an agent is running, its log names the database that it cannot use. If it serves the resource, compare its url with the participant's."};
+              "See `vow status`. Start `vow agent` with `serve = true` for the resource. If an agent is running, its log names the database that it cannot use. If it serves the resource, compare its url and its role with the participant's."};
     case Reason::too_many_open:
       return {"VOW-2130", true,
               "Retry later. Find the source with `vow tx list --state open`. Shorter timeouts free capacity sooner."};

@@ -94,6 +94,7 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   options.own_addresses = own_addresses;
   options.home_cluster_id = static_cast<std::uint32_t>(config.cluster.home);
   options.consoles = console_links(config.http.consoles);
+  options.leader.is_development = config.dev;
   options.leader.admins = admin_names(config);
   options.max_backup_age_ms = config.backup.max_age_ms;
 

@@ -2,6 +2,6 @@
 
 namespace vow::server {
 
-std::uint32_t supported_version() { return 2; }
+std::uint32_t supported_version() { return 3; }
 
 }  // namespace vow::server

@@ -22,6 +22,7 @@ vow_library(service
     lock/lock_service.cc lock/waiters_and_expiry.cc
     membership/membership_checks.cc membership/membership_service.cc membership/plan.cc
     quota/account.cc quota/ledger.cc quota/limits.cc
+    recovery/database_checks.cc recovery/database_roles.cc recovery/known_database.cc
     recovery/expiry_bounds.cc recovery/recovery_service.cc recovery/rules.cc recovery/scan_reports.cc
     saga/saga_replay.cc saga/saga_runs.cc saga/saga_waiters.cc types/http_step_client.cc saga/http_response.cc saga/http_step_executor.cc saga/saga_service.cc saga/saga_view.cc saga/session_step_executor.cc
     saga/http_step_queue.cc saga/saga_signals.cc saga/saga_starter.cc

@@ -182,15 +182,39 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "The database of {{ $labels.resource }} cannot commit, or its barrier table has changed"
+          summary: "The database of {{ $labels.resource }} cannot commit"
           runbook: docs/operate/alerts.md#vowdatabasefailing
+
+      # It fires immediately, because the audit can name the lost work only within the retention.
+      - alert: VowDatabaseBehind
+        expr: max by (cluster, resource) (max_over_time(vow_database_behind[1m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The database of {{ $labels.resource }} has gone back in time; transactions may be half applied"
+          runbook: docs/operate/alerts.md#vowdatabasebehind
+
+      - alert: VowDatabaseMismatch
+        expr: max by (cluster, resource) (max_over_time(vow_database_mismatch[1m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "A process of {{ $labels.resource }} uses, or has used, a copy or another database"
+          runbook: docs/operate/alerts.md#vowdatabasemismatch
+
+      - alert: VowRoleMismatch
+        expr: max by (cluster, resource) (max_over_time(vow_role_mismatch[1m])) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A process of {{ $labels.resource }} has a role that cannot finish the branches of another"
+          runbook: docs/operate/alerts.md#vowrolemismatch
 
       # It fires immediately, because the cut-over may be near.
       - alert: VowUnsafeSchemaChange
         expr: max by (cluster, resource) (max_over_time(vow_unsafe_schema_change[1m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "gh-ost or Spirit is changing a table of {{ $labels.resource }}; do not cut over"
+          summary: "gh-ost or Spirit is changing, or has changed, a table of {{ $labels.resource }}; do not cut over"
           runbook: docs/operate/alerts.md#vowunsafeschemachange
 
       - alert: VowUnknownBinlogReader

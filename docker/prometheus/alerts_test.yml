@@ -125,6 +125,28 @@ tests:
         exp_samples:
           - {labels: '{alertname="VowDatabaseFailing"}', value: 1}
 
+  - name: a restored database, a copy and a wrong role
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x20"}
+      - {series: 'vow_database_behind{resource="restored"}', values: "0x3 1x16"}
+      - {series: 'vow_database_behind{resource="healthy"}', values: "0x20"}
+      - {series: 'vow_database_mismatch{resource="copied"}', values: "1x20"}
+      - {series: 'vow_database_mismatch{resource="corrected"}', values: "0x13 1 0x5"}
+      - {series: 'vow_role_mismatch{resource="orders"}', values: "1x20"}
+      - {series: 'vow_role_mismatch{resource="redeployed"}', values: "0x13 1 0x5"}
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1m
+        exp_samples:
+          - {labels: '{alertname="VowDatabaseBehind", severity="critical"}', value: 1}
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="VowDatabaseBehind", severity="critical"}', value: 1}
+          - {labels: '{alertname="VowDatabaseMismatch", severity="critical"}', value: 1}
+          - {labels: '{alertname="VowRoleMismatch", severity="warning"}', value: 1}
+
   - name: tools that read the binary log
     interval: 15s
     input_series:

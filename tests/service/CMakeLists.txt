@@ -19,7 +19,7 @@ vow_test(coordinator IN service
     restore/restore_test.cc
     membership/membership_test.cc placement_test.cc
     txn/completions_test.cc status/outbox_status_test.cc snapshot_hold/hold_service_test.cc
-    recovery/expiry_bounds_test.cc recovery/recovery_service_test.cc recovery/remembered_resources_test.cc recovery/rules_test.cc recovery/scan_reports_test.cc
+    recovery/database_checks_test.cc recovery/expiry_bounds_test.cc recovery/recovery_service_test.cc recovery/remembered_resources_test.cc recovery/rules_test.cc recovery/scan_reports_test.cc
   DEPENDS service test_support
   LABELS asan
   SHARDS 4)

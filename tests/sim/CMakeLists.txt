@@ -5,7 +5,7 @@ vow_library(simulator SIMULATES
     coordinator/access_checker.cc coordinator/client.cc coordinator/database.cc coordinator/initiator.cc coordinator/lock_checker.cc coordinator/lock_client.cc coordinator/outcome_checker.cc coordinator/participant.cc
     coordinator/participant_phase_two.cc coordinator/participant_roles.cc coordinator/participant_sagas.cc coordinator/process.cc coordinator/session_checker.cc
     coordinator/participant_recovery.cc coordinator/placement_operator.cc coordinator/recovery_checker.cc coordinator/restorer.cc coordinator/saga_checker.cc coordinator/watcher.cc coordinator/wire.cc
-    coordinator/abandonment_checker.cc coordinator/service_outages.cc
+    coordinator/abandonment_checker.cc coordinator/identity_workload.cc coordinator/service_outages.cc
     registered/application.cc registered/branch_store.cc registered/client_checks.cc registered/gateway.cc
     registered/registered_checker.cc registered/registered_workload.cc
     saga/effect_checker.cc saga/plan.cc saga/response_checks.cc saga/rest_services.cc saga/saga_workload.cc saga/starter.cc saga/worker.cc

@@ -8,6 +8,7 @@ namespace {
 constexpr auto registers = InjectedBug::Detector::registers;
 constexpr auto transactions = InjectedBug::Detector::transactions;
 constexpr auto holds = InjectedBug::Detector::holds;
+constexpr auto identities = InjectedBug::Detector::identities;
 constexpr auto lost_backups = InjectedBug::Detector::lost_backups;
 constexpr auto other_tests = InjectedBug::Detector::other_tests;
 
@@ -138,6 +139,14 @@ constexpr std::array all = {
                 "recovery deletes the rows of a running saga"},
     InjectedBug{"rows_expire_before_finish", transactions,
                 "participants may delete the rows of an unfinished decision"},
+    InjectedBug{"stray_replaces_table_id", identities,
+                "a service in another database replaces a confirmed table ID"},
+    InjectedBug{"new_leader_forgets_position", identities, "a new leader takes a copy for the original"},
+    InjectedBug{"new_leader_forgets_loss", identities,
+                "a leader change ends the finding about a restored database"},
+    InjectedBug{"unproven_position_raises", identities, "a position that a failover can lose is remembered"},
+    InjectedBug{"position_compared_late", identities,
+                "a process that pauses after its read seems to be behind"},
     InjectedBug{"partial_scan_clears_findings", transactions,
                 "the first page of a scan clears the reported stuck branches"},
     InjectedBug{"new_leader_needs_no_scan", transactions,

@@ -11,8 +11,15 @@ namespace vow::sim {
 struct InjectedBug {
   // The scenario that detects the bug. Simulated runs do not reliably reach the `other_tests` bugs, which are
   // detected by tests/explore (leftover records, tombstones, second conclusions), tests/service (delivery) and
-  // tests/state/saga. `holds` and `lost_backups` are the seeds of the coordinator scenario that have that option.
-  enum class Detector : std::uint8_t { registers, transactions, holds, lost_backups, other_tests };
+  // tests/state/saga. `holds`, `identities` and `lost_backups` are the seeds of the coordinator scenario that have that option.
+  enum class Detector : std::uint8_t {
+    registers,
+    transactions,
+    holds,
+    identities,
+    lost_backups,
+    other_tests
+  };
 
   const char* name;
   Detector detector;

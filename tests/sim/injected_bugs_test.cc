@@ -29,6 +29,7 @@ std::vector<Job> seeds(std::uint64_t first, std::uint64_t count) {
 
 bool can_reach(const InjectedBug& bug, const Options& options) {
   if (bug.detector == InjectedBug::Detector::holds) return options.has_hold_workload;
+  if (bug.detector == InjectedBug::Detector::identities) return options.has_identity_workload;
   return bug.detector != InjectedBug::Detector::lost_backups || options.loses_backups;
 }
 

@@ -115,12 +115,13 @@ Options draw_options(std::uint64_t seed, const Restrictions& restrictions) {
   options.safety = random.between(50, 80) * second;
   options.liveness = (options.kind == ScenarioKind::coordinator ? 60 : 30) * second;
   options.node.raft.write_timeout_ticks = static_cast<std::uint32_t>(random.between(10, 40));
-  if (options.kind == ScenarioKind::coordinator) options.node.raft.version = 2;
+  if (options.kind == ScenarioKind::coordinator) options.node.raft.version = 3;
   options.until = restrictions.until;
   if (seed % 3 == 1) options.max_slice_commands = 2 + seed % 7;
   options.declares_members = options.kind == ScenarioKind::coordinator && seed % 4 == 3;
   options.has_hold_workload =
       options.kind == ScenarioKind::coordinator && (seed % 13 == 8 || seed % 13 == 12);
+  options.has_identity_workload = options.kind == ScenarioKind::coordinator && seed % 11 < 2;
   options.has_registered_workload =
       options.has_hold_workload || (options.kind == ScenarioKind::coordinator && seed % 5 < 2);
   // The leader proposes a rejected record again later, which reorders its proposals.
@@ -143,6 +144,7 @@ std::string describe(const Options& options) {
   if (options.declares_members) chaos += " (declared members)";
   if (options.has_registered_workload) chaos += " (registered transactions)";
   if (options.has_hold_workload) chaos += " (holds)";
+  if (options.has_identity_workload) chaos += " (identities of databases)";
   if (options.loses_backups) chaos += " (lost backups)";
   return fmt::format(
       "{}: {} nodes on {}, tick {} us, election {} ticks, snapshot every {} entries keeping {}, {} clients; "

@@ -106,6 +106,7 @@ struct Options {
   bool declares_members = false;  // the leader changes the members itself (coordinator/membership_operator.h)
   bool has_registered_workload = false;  // see tests/sim/registered
   bool has_hold_workload = false;        // see tests/sim/snapshot_hold
+  bool has_identity_workload = false;    // see coordinator/identity_workload.h
   bool loses_backups = false;            // a restore may have to start from an empty state
   std::set<Chaos> chaos;
   double fault_rate = 1;  // multiplier of the fault frequency

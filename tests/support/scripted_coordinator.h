@@ -92,6 +92,10 @@ class ScriptedCoordinator : public services::Coordinator,
   Result<wire::ReconcileResponse, Problem> reconcile(const services::ReconcileRequest& request) override {
     return on_reconcile(request);
   }
+  Result<wire::CheckDatabaseResponse, Problem> check_database(
+      const services::CheckDatabaseRequest&) override {
+    return wire::CheckDatabaseResponse();
+  }
   Result<wire::FindDeadlocksResponse, Problem> find_deadlocks(txn::SessionNumber,
                                                               std::vector<wire::LockWait>) override {
     return wire::FindDeadlocksResponse();
@@ -236,6 +240,11 @@ class ScriptedCoordinator : public services::Coordinator,
     done({});
   }
   void retire_resource(const std::string&, services::Callback<void> done) override { done({}); }
+  void adopt_database(const wire::AdoptDatabaseRequest&,
+                      services::Callback<wire::AdoptDatabaseResponse> done) override {
+    done(wire::AdoptDatabaseResponse());
+  }
+  void acknowledge_findings(const std::string&, services::Callback<void> done) override { done({}); }
   void set_members(machine::DeclareMembers, services::Callback<void> done) override { done({}); }
   void add_member(NodeId, const std::string&, services::Callback<void> done) override { done({}); }
   Result<void, Problem> transfer_leadership(NodeId) override { return {}; }

@@ -184,7 +184,7 @@ class Upgrade : public ::testing::Test {
     const auto before = checksums_of_files(data(node));
     start(node, old_release);
     EXPECT_TRUE(eventually([&] { return !nodes_[node]->is_running(); }));
-    EXPECT_TRUE(nodes_[node]->has_logged("cannot start: the data directory has cluster version 3"));
+    EXPECT_TRUE(nodes_[node]->has_logged("cannot start: the data directory has cluster version 4"));
     EXPECT_TRUE(nodes_[node]->has_logged("VOW-1009"));
     EXPECT_EQ(checksums_of_files(data(node)), before);
   }
@@ -233,7 +233,7 @@ TEST_F(Upgrade, RollsBackUntilFinalized) {
   replace({2, 1, 0}, old_release, load);
   replace({0, 1, 2}, new_release, load);
   expect_output({"cluster", "versions"}, "Finalization is pending");
-  EXPECT_THAT(finalize().output, AllOf(HasSubstr("version is 3"), HasSubstr("cannot be undone")));
+  EXPECT_THAT(finalize().output, AllOf(HasSubstr("version is 4"), HasSubstr("cannot be undone")));
   load.expect_progress();
 
   // No snapshot has been taken since the bootstrap, so only the log has the new version.
@@ -250,7 +250,7 @@ TEST_F(Upgrade, RollsBackUntilFinalized) {
 
   load.stop_and_check_balances();
   expect_equal_digests();
-  EXPECT_THAT(restore(old_release, path("backup")).output, HasSubstr("the backup has cluster version 3"));
+  EXPECT_THAT(restore(old_release, path("backup")).output, HasSubstr("the backup has cluster version 4"));
   EXPECT_FALSE(fs::exists(path("restored")));
 }
 
@@ -268,7 +268,7 @@ TEST_F(Upgrade, NewClusterStartsAtTheVersionOfItsOldestMember) {
   start(1, new_release);
   start(2, new_release);
   await_healthy();
-  expect_output({"cluster", "versions"}, "Rollback to a release that supports version 2 is still possible");
+  expect_output({"cluster", "versions"}, "Rollback to a release that supports version 3 is still possible");
 }
 
 }  // namespace

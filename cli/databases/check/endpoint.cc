@@ -114,6 +114,15 @@ ServiceRequest make_service_request(const EndpointFlags& flags) {
   return request;
 }
 
+// Returns the problem document with which an SDK reports an error of its own, or null.
+json::Object find_sdk_error(const ServiceResponse& response) {
+  if (is_success_status(response.status)) return {};
+
+  const json::Object problem = parse_json(response.body);
+  if (!problem || !problem->has("remedy") || !problem->get("code").isString()) return {};
+  return problem->getValue<std::string>("code").starts_with("VOW-") ? problem : json::Object();
+}
+
 // Returns the message and the remedy for a status that the user has not expected.
 std::pair<std::string, std::string> explain_status(const ServiceResponse& response, int expected) {
   if (response.status == 0) {
@@ -131,8 +140,11 @@ std::pair<std::string, std::string> explain_status(const ServiceResponse& respon
                         response.status)};
   }
 
-  const std::string message = fmt::format("the service responded with {} instead of {}", response.status,
-                                          expected == 0 ? "2xx" : std::to_string(expected));
+  const std::string message =
+      response.status == expected
+          ? fmt::format("the service responded with {}, but because of an error of Vow", response.status)
+          : fmt::format("the service responded with {} instead of {}", response.status,
+                        expected == 0 ? "2xx" : std::to_string(expected));
   if (is_success_status(response.status) && !is_success_status(expected)) {
     return {
         message,
@@ -141,8 +153,7 @@ std::pair<std::string, std::string> explain_status(const ServiceResponse& respon
         "failure in the body."};
   }
 
-  // An SDK reports its own errors as a problem document.
-  if (const json::Object problem = parse_json(response.body); problem && problem->has("remedy")) {
+  if (const json::Object problem = find_sdk_error(response)) {
     const auto field = [&](const char* name) { return problem->optValue<std::string>(name, ""); };
     return {fmt::format("{}: {} ({})", message, field("detail"), field("code")), field("remedy")};
   }
@@ -196,7 +207,12 @@ class EndpointCheck {
     // The C++ SDK and those of 0.2.0 prepare a branch that has only read, so a prepared branch does not prove a write.
     if (flags_.commit) {
       check_commit();
-    } else if (!flags_.expects_refusal() && !response.is_marked_as_failed) {
+    } else if (flags_.expects_refusal() || response.is_marked_as_failed) {
+      report_.note(
+          "\nA refusal prepares nothing, so it also gets this far if the service could not commit, for "
+          "example "
+          "without its agent. Check a successful request too.");
+    } else {
       report_.note(
           "\nA request that writes nothing also gets this far. To see what it writes, add --commit.");
     }
@@ -278,7 +294,10 @@ class EndpointCheck {
 
   bool check_status(const ServiceResponse& response) {
     const int expected = flags_.expected_status;
-    const bool has_status = expected == 0 ? is_success_status(response.status) : response.status == expected;
+
+    // An SDK's error, such as that of a missing agent, replaces the handler's response. Its status matches only by chance.
+    const bool has_status = expected == 0 ? is_success_status(response.status)
+                                          : response.status == expected && !find_sdk_error(response);
 
     // A failure with a 2xx is a refusal, which the user must expect, and which cannot commit.
     const bool may_be_marked = expected != 0 && !flags_.commit;

@@ -21,7 +21,8 @@ std::vector<Check> checks_for(DatabaseUrl::Kind kind) {
               {codes::database_proxy_or_pooler, "no connection pooler"},
               {codes::postgresql_idle_timeout, "session timeouts"},
               {codes::database_connection_limit, "connections"},
-              {codes::replication_can_lose_writes, "replication"}};
+              {codes::replication_can_lose_writes, "replication"},
+              {codes::postgresql_misconfigured, "no public write access to Vow's tables"}};
     case DatabaseUrl::Kind::mysql:
       return {{codes::database_version_unsupported, "version"},
               {codes::galera_or_group_replication, "no Galera cluster or group replication"},
@@ -33,7 +34,7 @@ std::vector<Check> checks_for(DatabaseUrl::Kind kind) {
               {codes::database_connection_limit, "connections"},
               {codes::torn_pages, "innodb_doublewrite"},
               {codes::replication_can_lose_writes, "replication"},
-              {codes::gh_ost_or_spirit, "no working tables of gh-ost or Spirit"},
+              {codes::gh_ost_or_spirit, "guards against gh-ost and Spirit"},
               {codes::unknown_reader_of_the_binary_log, "no unknown readers of the binary log"}};
     case DatabaseUrl::Kind::sqlite:
       return {{codes::database_version_unsupported, "library"},

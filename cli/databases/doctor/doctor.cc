@@ -11,6 +11,7 @@
 #include "cli/databases/database_flags.h"
 #include "cli/databases/doctor/checklist.h"
 #include "cli/databases/doctor/doctor_orphans.h"
+#include "cli/databases/doctor/guard_views.h"
 #include "cli/format/table.h"
 #include "common/base/strings.h"
 #include "common/errors/codes.h"
@@ -22,6 +23,7 @@ namespace {
 struct DoctorFlags {
   DatabaseFlags databases;
   bool fix = false;
+  bool guard_tables = false;
   bool orphans = false;
   bool offline = false;
   std::string sql_dialect;
@@ -30,7 +32,7 @@ struct DoctorFlags {
 struct DatabaseReport {
   const ParticipantDatabase* database = nullptr;
   bool reachable = false;
-  std::vector<std::string> fixes;  // what --fix did, or found to be done
+  std::vector<std::string> fixes;  // what --fix and --guard-tables did, or found to be done
   std::vector<finding> findings;
 };
 
@@ -67,13 +69,36 @@ void fix(ParticipantDatabase& database, DatabaseReport& report) {
   report.findings.insert(report.findings.begin(), failures.begin(), failures.end());
 }
 
-DatabaseReport examine(ParticipantDatabase& database, bool apply_fix) {
+void guard_tables(ParticipantDatabase& database, DatabaseReport& report) {
+  try {
+    const std::size_t created = create_guard_views(database);
+    report.fixes.push_back(fmt::format("created {} guard {}", created, created == 1 ? "view" : "views"));
+  } catch (const std::exception& exception) {
+    report.findings.push_back({severity::error, codes::gh_ost_or_spirit,
+                               "cannot create a guard view: " + error_message(exception),
+                               "drop a working table of that name, or run --guard-tables as a user with the "
+                               "privilege CREATE VIEW"});
+  }
+}
+
+void examine_guards(ParticipantDatabase& database, DatabaseReport& report) {
+  // A running tool is more urgent, and a user that sees only some tables may not see the guards.
+  if (std::ranges::count(report.findings, codes::gh_ost_or_spirit, &finding::code) > 0) return;
+  if (const auto missing = check_guard_views(database)) report.findings.push_back(*missing);
+}
+
+DatabaseReport examine(ParticipantDatabase& database, const DoctorFlags& flags) {
   DatabaseReport result;
   result.database = &database;
   try {
     result.findings = database.examine();
     result.reachable = true;
-    if (apply_fix) fix(database, result);
+    if (flags.fix) fix(database, result);
+
+    if (database.kind() == DatabaseUrl::Kind::mysql) {
+      if (flags.guard_tables) guard_tables(database, result);
+      examine_guards(database, result);
+    }
   } catch (const std::exception& exception) {
     result.findings = {to_finding(exception)};
     result.reachable = false;
@@ -134,7 +159,7 @@ std::size_t count(const std::vector<DatabaseReport>& reports, severity level) {
 Exit examine_all(const Context& context, const DoctorFlags& flags) {
   const Databases databases = open_databases(context, flags.databases);
   std::vector<DatabaseReport> reports;
-  for (const auto& database : databases) reports.push_back(examine(*database, flags.fix));
+  for (const auto& database : databases) reports.push_back(examine(*database, flags));
   const std::size_t error_count = count(reports, severity::error);
   const std::size_t warning_count = count(reports, severity::warning);
 
@@ -197,11 +222,15 @@ void add_doctor(CLI::App& app, Context& context) {
   subcommand->add_flag("--orphans", flags->orphans,
                        "List branches prepared by Vow and their clusters (exit 2 if any is orphaned)");
   subcommand
+      ->add_flag("--guard-tables", flags->guard_tables,
+                 "On MySQL and MariaDB, create the views that keep gh-ost and Spirit from copying a table")
+      ->excludes("--orphans");
+  subcommand
       ->add_option(
           "--print-sql", flags->sql_dialect,
           "Print the SQL that creates Vow's tables, without connecting: postgresql, mysql, mariadb or sqlite")
       ->check(CLI::IsMember({"postgresql", "mysql", "mariadb", "sqlite"}))
-      ->excludes("--fix", "--orphans")
+      ->excludes("--fix", "--orphans", "--guard-tables")
       ->option_text("DIALECT");
 
   subcommand->add_flag("--offline", flags->offline, "With --orphans, do not contact a cluster");

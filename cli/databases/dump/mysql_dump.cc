@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/databases/doctor/guard_views.h"
 #include "cli/databases/dump/directory.h"
 #include "cli/databases/dump/plan.h"
 #include "cli/databases/dump/tool.h"
@@ -75,6 +76,20 @@ DumpPlan examine_mysql_server(const sql::connect_function& connect) {
   return plan;
 }
 
+std::vector<std::string> list_guard_views(const sql::connect_function& connect) {
+  const std::string query = fmt::format(
+      "SELECT table_name FROM information_schema.columns WHERE table_schema = DATABASE() AND column_name = "
+      "'{}' "
+      "AND table_name IN (SELECT table_name FROM information_schema.views WHERE table_schema = DATABASE()) "
+      "LIMIT 1000000",
+      guard_column);
+  const ServerReply views = query_server(connect, query, std::chrono::minutes(1));
+
+  std::vector<std::string> names;
+  for (const auto& row : views.result.rows) names.push_back(sql::text(row.at(0)));
+  return names;
+}
+
 std::string find_mariadb_dump(const DumpRequest& request) {
   const std::string remedy = "Install mariadb-dump 10.5 or later. Debian's package is mariadb-client.";
   const InstalledTool tool = find_tool("mariadb-dump", request.environment, remedy, request.stop);
@@ -132,7 +147,8 @@ void add_mysql_tls(std::vector<std::string>& arguments, const DatabaseUrl& url, 
   if (!url.key_file.empty()) arguments.push_back("--ssl-key=" + url.key_file);
 }
 
-ToolCommand mysqldump_command(const DumpRequest& request, const std::string& server_version) {
+ToolCommand mysqldump_command(const DumpRequest& request, const std::string& server_version,
+                              const std::vector<std::string>& guard_views) {
   const DatabaseUrl& url = request.url;
   const bool is_mariadb = names_mariadb(server_version);
   ToolCommand command;
@@ -146,6 +162,11 @@ ToolCommand mysqldump_command(const DumpRequest& request, const std::string& ser
                "--no-tablespaces", "--hex-blob",           "--max-allowed-packet=1G"};
   if (!is_mariadb) {
     arguments.insert(arguments.end(), {"--set-gtid-purged=OFF", "--loose-column-statistics=0"});
+  }
+
+  // A dumped view names its definer, so that no other ordinary user could restore the file.
+  for (const std::string& view : guard_views) {
+    arguments.push_back(fmt::format("--ignore-table={}.{}", url.database, view));
   }
 
   add_mysql_address(arguments, url);
@@ -162,7 +183,7 @@ ToolCommand mysqldump_command(const DumpRequest& request, const std::string& ser
 DumpPlan plan_mysql_dump(const DumpRequest& request) {
   const sql::connect_function connect = mysql_database(request.url).connect;
   DumpPlan plan = examine_mysql_server(connect);
-  const ToolCommand command = mysqldump_command(request, plan.server_version);
+  const ToolCommand command = mysqldump_command(request, plan.server_version, list_guard_views(connect));
 
   plan.begin_reading = [begin_checks = mysql::open_reader(connect), command,
                         path = request.path](read_transaction::time_point deadline) {

@@ -199,6 +199,11 @@ Denial Authorizer::authorize(OutcomeQuery& request) const {
   return {};
 }
 
+Denial Authorizer::authorize(services::CheckDatabaseRequest& request) const {
+  request.principal = grant.principal;
+  return check_serves(request.check.resource);
+}
+
 // A scan replaces the findings about its resource, and queries its branches as with `involved`.
 Denial Authorizer::authorize(services::ReconcileRequest& request) const {
   if (Denial denial = check_serves(request.scan.resource)) return denial;

@@ -36,6 +36,7 @@ struct Authorizer {
   [[nodiscard]] Denial authorize(services::RollbackRequest& request) const;
   [[nodiscard]] Denial authorize(OutcomeQuery& request) const;
   [[nodiscard]] Denial authorize(services::ReconcileRequest& request) const;
+  [[nodiscard]] Denial authorize(services::CheckDatabaseRequest& request) const;
 
   [[nodiscard]] Denial authorize(wire::RegisterBranchRequest& request) const;
   [[nodiscard]] Denial authorize(wire::UpdateBranchRequest& request) const;

@@ -153,6 +153,7 @@ auto find_deadlocks(SessionApi& service, wire::FindDeadlocksRequest request) {
 }
 
 constexpr auto reconcile = &SessionApi::reconcile;
+constexpr auto check_database = &SessionApi::check_database;
 
 // Transactions
 
@@ -370,8 +371,14 @@ void force_branch(Coordinator& coordinator, const wire::ForceBranchRequest& requ
   coordinator.transactions().force_branch(request, std::move(done));
 }
 
-void retire_resource(AdminApi& service, const wire::RetireResourceRequest& request, Callback<void> done) {
+void retire_resource(AdminApi& service, const wire::ResourceRequest& request, Callback<void> done) {
   service.retire_resource(request.resource, std::move(done));
+}
+
+constexpr auto adopt_database = &AdminApi::adopt_database;
+
+void acknowledge_findings(AdminApi& service, const wire::ResourceRequest& request, Callback<void> done) {
+  service.acknowledge_findings(request.resource, std::move(done));
 }
 
 // The loop runs only once the node has a cluster. Before that, the HTTP server passes the call to discovery.

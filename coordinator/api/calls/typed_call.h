@@ -43,6 +43,8 @@ std::string describe_target(const Request& request) {
     });
   } else if constexpr (requires { request.scan; }) {
     parts.push_back("resource=" + request.scan.resource);
+  } else if constexpr (std::is_same_v<Request, services::CheckDatabaseRequest>) {
+    parts.push_back("resource=" + request.check.resource);
   } else if constexpr (std::is_same_v<Request, services::StartSagaRequest>) {
     parts.push_back("saga_name=" + request.definition.name);
   } else if constexpr (std::is_same_v<Request, services::SignalRequest>) {

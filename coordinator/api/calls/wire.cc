@@ -308,6 +308,10 @@ Result<services::ReconcileRequest, std::string> from_wire(wire::ReconcileRequest
   return services::ReconcileRequest{.scan = std::move(from)};
 }
 
+Result<services::CheckDatabaseRequest, std::string> from_wire(wire::CheckDatabaseRequest& from) {
+  return services::CheckDatabaseRequest{.check = std::move(from)};
+}
+
 Result<Reports, std::string> from_wire(wire::ReportRequest& from) {
   Reports to{.session = to_session(from.session), .reports = {}};
   to.reports.reserve(from.reports.size());

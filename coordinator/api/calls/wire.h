@@ -27,6 +27,7 @@ Result<OutcomeQuery, std::string> from_wire(wire::OutcomeRequest& from);
 Result<services::PollRequest, std::string> from_wire(wire::PollRequest& from);
 Result<Reports, std::string> from_wire(wire::ReportRequest& from);
 Result<services::ReconcileRequest, std::string> from_wire(wire::ReconcileRequest& from);
+Result<services::CheckDatabaseRequest, std::string> from_wire(wire::CheckDatabaseRequest& from);
 Result<services::StartSagaRequest, std::string> from_wire(wire::StartSagaRequest& from);
 Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaRequest& from);
 Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaByKeyRequest& from);

@@ -1,4 +1,5 @@
 // Overview page: health summary, findings, traffic in the last hour, and nodes.
+import { button } from "./actions.js";
 import { callApi, store, now } from "./cluster.js";
 import { h, redraw } from "./dom.js";
 import { pluralize, duration, number } from "./format.js";
@@ -30,6 +31,19 @@ async function readSamples(member) {
 
 export const severity = (finding) => (finding.critical ? "critical" : "warning");
 
+// Returns the button for a finding about past damage. Its kind does not suffice, because findings of the same kinds
+// can end by themselves, or need an adoption.
+function acknowledgeButton({ resource, remedy }) {
+  if (!remedy.includes(`\`vow database acknowledge ${resource}\``)) return false;
+  return button({
+    title: "Acknowledge",
+    description: `Ends all findings about past damage to the database of ${resource}. It repairs nothing.`,
+    command: ["database", "acknowledge", resource],
+    path: `resources/${encodeURIComponent(resource)}/acknowledge`,
+    isFinal: true,
+  });
+}
+
 export function findingCard(finding) {
   const { kind, xid, saga, resource } = finding;
   const link = (text, ...address) => h("a", { href: view(...address) }, text);
@@ -45,7 +59,7 @@ export function findingCard(finding) {
     h("h2", tag(severity(finding), severity(finding)), " ", finding.message),
     quote(finding.error),
     h("p", finding.remedy),
-    h("p.links", links),
+    h("p.links", links, acknowledgeButton(finding)),
   );
 }
 

@@ -13,6 +13,9 @@ const findingLabels = {
   resource_slow: "slow",
   hot_row: "contended",
   relay_missing: "no relay",
+  database_behind: "database behind",
+  database_mismatch: "wrong database",
+  role_mismatch: "wrong role",
 };
 
 const findingFor = ({ resource }) => store.status.findings.find((finding) => finding.resource === resource);

@@ -21,6 +21,13 @@ class AdminService final : public AdminApi {
   void retire_resource(const std::string& resource, Callback<void> done) override {
     recovery_.retire(resource, std::move(done));
   }
+  void adopt_database(const wire::AdoptDatabaseRequest& request,
+                      Callback<wire::AdoptDatabaseResponse> done) override {
+    recovery_.adopt(request, std::move(done));
+  }
+  void acknowledge_findings(const std::string& resource, Callback<void> done) override {
+    recovery_.acknowledge(resource, std::move(done));
+  }
   void set_members(machine::DeclareMembers declared, Callback<void> done) override;
   void add_member(NodeId node, const std::string& address, Callback<void> done) override;
   Result<void, Error> transfer_leadership(NodeId target) override;

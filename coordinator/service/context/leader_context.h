@@ -52,6 +52,7 @@ class LeaderContext {
   CommitPause pause{ledger, registered_index};
   const HttpStepClient* http_steps = nullptr;              // for check_destinations()
   std::function<bool(const txn::Vote&)> rejects_database;  // set by RecoveryService
+  bool is_development = false;                             // see LeaderOptions
 
   // Returns a token that expires with the leader, for callbacks that may outlive it.
   [[nodiscard]] std::weak_ptr<void> lifetime() const { return lifetime_; }
@@ -71,7 +72,9 @@ class LeaderContext {
   }
   // Returns true if no process could finish the branch of this vote.
   [[nodiscard]] bool is_unserved(const txn::Vote& vote) const {
-    if (!vote.is_stateless || vote.vote_kind != txn::VoteKind::prepared) return false;
+    if (vote.vote_kind != txn::VoteKind::prepared) return false;
+    if (delivery.is_blocked(vote.resource, vote.preparation)) return true;
+    if (!vote.is_stateless) return false;
     if (!delivery.is_served(vote.resource, vote.preparation)) return true;
 
     // A database keeps its registration after the resource has moved to another one.

@@ -2,12 +2,27 @@
 #include "coordinator/service/delivery/delivery.h"
 
 #include <algorithm>
+#include <array>
 #include <limits>
 #include <utility>
 
 #include "common/base/bug_injection.h"
+#include "common/errors/codes.h"
 
 namespace vow::services {
+namespace {
+
+// The longest backoff of the commands that block their resource, which so resumes soon after its repair.
+constexpr std::uint64_t max_blocking_backoff_ms = 1'000;
+
+// Returns true if the error shows that the branch is no longer prepared, and so occupies no slot of the server.
+bool is_about_missing_branch(std::string_view error) {
+  return std::ranges::any_of(
+      std::array{codes::branch_lost, codes::branch_committed_manually, codes::wrong_database},
+      [&](std::string_view code) { return error.find(code) != std::string_view::npos; });
+}
+
+}  // namespace
 
 Resources::Number Delivery::resource_number(const std::string& name) {
   return resources_.intern(name, [&] {
@@ -184,6 +199,10 @@ void Delivery::handle_failure(Slot slot, const Report& report) {
   unlink(slot);
   count_failure(record, report.error);
 
+  // One failure proves little, because another process may be finishing the branch at that moment.
+  set_stuck(record,
+            record.key.is_prepared_xa() && record.failures > 1 && !is_about_missing_branch(report.error));
+
   const bool has_voter_attempts_left =
       record.failures < options_.max_voter_failures && !record.key.is_registered_branch();
   if (report.reassign || !has_voter_attempts_left) stop_preferring_voter(record);
@@ -201,7 +220,11 @@ void Delivery::handle_failure(Slot slot, const Report& report) {
     return;
   }
 
-  record.state_time_ms = now_ms_ + backoff_ms(options_.backoff, record.failures, random_);
+  std::uint64_t delay_ms = backoff_ms(options_.backoff, record.failures, random_);
+  if (record.is_stuck && resources_[record.resource].stuck >= options_.max_stuck)
+    delay_ms = std::min(delay_ms, max_blocking_backoff_ms);
+
+  record.state_time_ms = now_ms_ + delay_ms;
   record.state = CommandState::backing_off;
   wheel_.add(table_, slot);
 }
@@ -231,6 +254,14 @@ void Delivery::count_failure(PendingCommand& record, std::string error) {
   record.error = std::make_unique<std::string>(error, 0, kept_size);
 }
 
+void Delivery::set_stuck(PendingCommand& record, bool is_stuck) {
+  if (record.is_stuck == is_stuck) return;
+  record.is_stuck = is_stuck;
+
+  for (std::size_t* count : {&resources_[record.resource].stuck, &stuck_count_})
+    is_stuck ? ++*count : --*count;
+}
+
 bool Delivery::has_other_instance(const PendingCommand& record) const {
   const auto& instances = resources_[record.resource].instances;
   return std::ranges::any_of(instances, [&](const Instance& instance) {
@@ -249,16 +280,34 @@ Session* Delivery::choose(const PendingCommand& record) {
   // Otherwise take the first instance with capacity, starting at first_choice().
   const Resource& resource = resources_[record.resource];
   if (resource.instances.empty()) return nullptr;
+  Session* slow_agent = nullptr;
   std::size_t index = first_choice(record, resource);
   for (std::size_t n = 0; n < resource.instances.size(); ++n) {
     const Instance& instance = resource.instances[index];
     if (has_capacity(*instance.load)) {
       Session* const session = sessions_.find(instance.session);
-      if (session->can_execute(record.key) || VOW_INJECTED_BUG(agent_gets_any_command)) return session;
+      if (session->can_execute(record.key) || VOW_INJECTED_BUG(agent_gets_any_command)) {
+        // A retry skips no instance, because the slow one may be the only one that can execute the command.
+        const bool is_retry = record.failures > 0 || record.is_hedged;
+        if (is_retry || !is_slow_agent(*session, resource)) return session;
+        if (slow_agent == nullptr) slow_agent = session;
+      }
     }
     index = (index + 1) % resource.instances.size();
   }
-  return nullptr;
+  return slow_agent;
+}
+
+// Agents are interchangeable, so one that takes much longer than another only delays commits. It still gets a command
+// now and then, which shows when it has recovered.
+bool Delivery::is_slow_agent(const Session& session, const Resource& resource) const {
+  constexpr double margin_ms = 10;
+  constexpr std::uint64_t trial_interval_ms = 2'000;
+  if (!session.is_agent || now_ms_ >= session.assigned_at_ms + trial_interval_ms) return false;
+
+  return std::ranges::any_of(resource.instances, [&](const Instance& other) {
+    return session.load.latency_ms > 2 * other.load->latency_ms + margin_ms;
+  });
 }
 
 // Returns the instance after the previous holder, or the policy's choice if there is no previous holder.
@@ -314,7 +363,8 @@ void Delivery::assign_to(Slot slot, Session& session) {
 
   session.queue.push_back(table_, slot);
   ++session.load.outstanding;
-  sessions_.set_timer(session, now_ms_ + options_.max_queued_ms);
+  session.assigned_at_ms = now_ms_;
+  sessions_.set_timer(session, std::min(now_ms_ + options_.max_queued_ms, hedge_at_ms(session)));
   mark_ready(session);
 }
 
@@ -362,6 +412,7 @@ void Delivery::drop(Slot slot) {
   Resource& resource = resources_[table_[slot].resource];
   resource.backlog.erase(table_, slot);
   if (table_[slot].failures > 0) --resource.failing;
+  set_stuck(table_[slot], false);
 
   const Resources::Number number = table_[slot].resource;
   table_.erase(slot);

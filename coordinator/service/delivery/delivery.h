@@ -23,7 +23,10 @@
 //    - After take_output(), a command waits only if every instance of its resource is full, or has_more().
 //    - An agent gets only the commits and rollbacks of prepared `xa` branches, and is no instance for the others.
 //    - Retries rotate through the instances, so a command succeeds if any instance can execute it. The voter
-//      gets the first few attempts, or only the first for a Seata client's branch.
+//      gets the first few attempts, or only the first for a Seata client's branch. A voter that is no
+//      instance gets all attempts for its unprepared branch.
+//    - A command that an agent has not finished within `hedge_after_ms` goes to another instance once, and the
+//      first report of a success confirms it.
 //    - An attempt at a saga step ends with its first report; SagaService decides on retries. Steps may run
 //      long, so an attempt is not reassigned while its session is open. An expired session fails the attempt,
 //      because the step may have crashed the process.
@@ -152,6 +155,8 @@ class Delivery : public DeliveryState {
   void handle_failure(Slot slot, const Report& report);
   void stop_preferring_voter(PendingCommand& record) const;
   void count_failure(PendingCommand& record, std::string error);
+  void set_stuck(PendingCommand& record, bool is_stuck);
+  [[nodiscard]] bool is_slow_agent(const Session& session, const Resource& resource) const;
   [[nodiscard]] bool has_other_instance(const PendingCommand& record) const;
 
   // Incremental work. Each phase has its own budget.
@@ -173,6 +178,9 @@ class Delivery : public DeliveryState {
   void on_timer(Session& session);
   void on_report_timeout(Session& session, Slot slot);
   void reassign_stale(Session& session);
+  // Returns the time of the next call of hedge(), or Session::never.
+  [[nodiscard]] std::uint64_t hedge_at_ms(const Session& session) const;
+  void hedge(Session& agent);
   void schedule(Session& session);
   // `lost` is true if the session expired instead of being closed.
   void remove(Session& session, bool lost = false);

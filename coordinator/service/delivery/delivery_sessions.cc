@@ -228,7 +228,7 @@ void Delivery::schedule(Session& session) {
   if (!session.queue.empty()) {
     at_ms = std::min(at_ms, table_[session.queue.front()].state_time_ms + options_.max_queued_ms);
   }
-  sessions_.set_timer(session, std::min(at_ms, overdue_at_ms(session)));
+  sessions_.set_timer(session, std::min({at_ms, overdue_at_ms(session), hedge_at_ms(session)}));
 }
 
 std::uint64_t Delivery::overdue_at_ms(const Session& session) const {
@@ -241,6 +241,7 @@ void Delivery::on_timer(Session& session) {
   for (; overdue_at_ms(session) <= now_ms_ && has_budget(); consume_budget())
     on_report_timeout(session, session.in_flight.front());
   reassign_stale(session);
+  if (hedge_at_ms(session) <= now_ms_) hedge(session);
 
   // A pending poll keeps the session alive.
   if (session.poll && session.poll->deadline_ms <= now_ms_)
@@ -279,6 +280,38 @@ void Delivery::reassign_stale(Session& session) {
   }
 }
 
+std::uint64_t Delivery::hedge_at_ms(const Session& session) const {
+  if (!session.is_agent || session.load.outstanding == 0) return Session::never;
+
+  const Slot oldest = session.in_flight.empty() ? session.queue.front() : session.in_flight.front();
+  return std::max(table_[oldest].state_time_ms, session.hedged_at_ms) + options_.hedge_after_ms;
+}
+
+// The agent may still finish the command. The other instance then finds the branch missing, and its probe finds the
+// marker of a commit, so the duplicate cannot look like a lost branch.
+void Delivery::hedge(Session& agent) {
+  agent.hedged_at_ms = now_ms_;
+
+  std::vector<Slot> slow;
+  for (const StateList* list : {&agent.in_flight, &agent.queue}) {
+    Slot slot = list->empty() ? no_slot : list->front();
+    for (; slot != no_slot && has_budget(); slot = table_[slot].state_links.next, consume_budget()) {
+      const PendingCommand& record = table_[slot];
+      if (record.state_time_ms + options_.hedge_after_ms > now_ms_) break;
+      if (!record.is_hedged && has_other_instance(record)) slow.push_back(slot);
+    }
+  }
+
+  for (const Slot slot : slow) {
+    PendingCommand& record = table_[slot];
+    record.is_hedged = true;
+    record.voter = 0;
+    agent.load.record_latency(now_ms_ - record.state_time_ms);
+    unlink(slot);
+    assign(slot);
+  }
+}
+
 void Delivery::shutdown() {
   // Sorting makes the order of the output deterministic.
   std::vector<txn::SessionNumber> polling;
@@ -292,6 +325,7 @@ void Delivery::shutdown() {
   table_ = PendingCommandTable();
   resources_ = {};
   served_count_ = 0;
+  stuck_count_ = 0;
   sessions_ = {};
   participants_.clear();
   hosts_.clear();

@@ -39,6 +39,13 @@ bool DeliveryState::is_overloaded(const std::string& name) const {
   return number && resources_[*number].backlog.size() >= options_.max_backlog;
 }
 
+bool DeliveryState::is_blocked(const std::string& name, const WorkKey& key) const {
+  if (stuck_count_ < options_.max_stuck || !key.is_prepared_xa()) return false;
+
+  const auto number = resources_.find(name);
+  return number && resources_[*number].stuck >= options_.max_stuck;
+}
+
 std::string DeliveryState::process_name(txn::SessionNumber number) const {
   const Session* const session = sessions_.find(number);
   return session == nullptr ? std::string() : session->process;

@@ -29,6 +29,8 @@ struct DeliveryOptions {
   std::size_t max_assigned = 20'000;   // per session, queued and in flight
   std::size_t max_backlog = 250'000;
   std::uint32_t max_voter_failures = 3;  // before other instances are tried
+  std::size_t max_stuck = 20;            // prepared branches of a resource, before its votes are rejected
+  std::uint64_t hedge_after_ms = 200;    // before an agent's command goes to another instance too
   std::size_t max_error_size = 500;
   // Maximum number of commands and resources to process in each phase of a loop iteration.
   std::size_t work_budget = 5'000;
@@ -41,6 +43,8 @@ class DeliveryState {
   [[nodiscard]] const DeliveryOptions& options() const { return options_; }
   // Returns true if the resource's backlog is full, in which case new votes for it should be rejected.
   [[nodiscard]] bool is_overloaded(const std::string& name) const;
+  // Returns true if this is a prepared `xa` branch, and the resource already has too many that cannot be finished.
+  [[nodiscard]] bool is_blocked(const std::string& name, const WorkKey& key) const;
   [[nodiscard]] std::size_t undelivered() const { return table_.size(); }
   [[nodiscard]] std::size_t session_count() const { return sessions_.size(); }
   [[nodiscard]] std::size_t sessions_weight() const { return sessions_weight_; }
@@ -107,6 +111,7 @@ class DeliveryState {
   PendingCommandTable table_;
   Resources resources_;
   std::size_t served_count_ = 0;  // number of resources with an instance
+  std::size_t stuck_count_ = 0;   // of all resources
   Sessions sessions_;
   std::map<std::uint64_t, txn::SessionNumber> participants_;
   std::map<std::string, HostUsage> hosts_;

@@ -46,10 +46,12 @@ struct PendingCommand {
   std::unique_ptr<std::string> error;  // set if the last attempt failed
   txn::Action action = txn::Action::commit;
   CommandState state = CommandState::waiting;
-  std::uint8_t failures = 0;  // failed attempts, saturating at 255
-  bool reassigned = false;    // has used its one immediate reassignment
-  std::uint32_t voter = 0;    // preferred session, or 0 for any instance
-  std::uint32_t holder = 0;   // current or previous session; 0 if none or if it has ended
+  std::uint8_t failures = 0;    // failed attempts, saturating at 255
+  bool reassigned : 1 = false;  // has used its one immediate reassignment
+  bool is_stuck : 1 = false;    // its branch is still prepared, and keeps failing
+  bool is_hedged : 1 = false;   // has been taken from a slow agent
+  std::uint32_t voter = 0;      // preferred session, or 0 for any instance
+  std::uint32_t holder = 0;     // current or previous session; 0 if none or if it has ended
   std::uint32_t resource = 0;
   std::uint32_t attempts = 0;  // number of dispatches
   Links state_links;

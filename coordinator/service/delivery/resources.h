@@ -25,6 +25,7 @@ struct Resource {
   StateList waiting_for_service;
   AgeList backlog;  // all pending commands, oldest first
   std::size_t failing = 0;
+  std::size_t stuck = 0;  // among the failing commands
   std::uint64_t completed = 0;
   // For display only.
   double confirm_latency_ms = 0;  // a moving average

@@ -50,8 +50,10 @@ struct Session {
   StateList in_flight;  // in dispatch order
   std::optional<PendingPoll> poll;
   std::uint64_t last_heartbeat_ms = 0;
-  std::uint64_t connection_id = 0;  // the connection of the last poll
-  bool is_disconnected = false;     // that connection has closed
+  std::uint64_t assigned_at_ms = 0;  // of its latest command
+  std::uint64_t hedged_at_ms = 0;    // of the latest search for its slow commands
+  std::uint64_t connection_id = 0;   // the connection of the last poll
+  bool is_disconnected = false;      // that connection has closed
   std::uint64_t timer_ms = never;
   bool is_ready = false;  // is in Delivery::ready_
   bool is_freed = false;  // is in DeliveryState::freed_

@@ -52,6 +52,7 @@ Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Rand
       admin_(context_, sagas_, membership_, sessions_.recovery()),
       access_(options.max_closed_sessions, options.admins, context_, transactions_, router_, holds_) {
   context_.http_steps = options.http_step_client;
+  context_.is_development = options.is_development;
 }
 
 void Leader::on_applied(const machine::Command& command, machine::Effect effect) {

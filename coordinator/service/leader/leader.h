@@ -38,6 +38,7 @@ struct LeaderOptions {
   HttpStepClient* http_step_client = nullptr;
   std::size_t max_concurrent_requests = 1'000;  // HTTP steps per host
   std::uint64_t replace_after_ms = 30'000;      // silence after which a new node may replace a member
+  bool is_development = false;                  // the cluster accepts any database for a resource
 };
 
 class Leader {

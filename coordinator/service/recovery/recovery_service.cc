@@ -29,10 +29,6 @@ constexpr std::uint64_t report_sweep_interval_ms = 1'000;
 constexpr std::uint64_t min_report_sweep_interval_ms = 100;
 constexpr std::size_t searched_pages_per_tick = 8;
 
-bool can_replicate_resources(const LeaderContext& leader) {
-  return leader.node.raft().configuration().version >= machine::remembered_resources_version;
-}
-
 // Returns the response to an agent on the wrong database, which must change nothing there.
 wire::ReconcileResponse wrong_database_response(const wire::ReconcileRequest& scan) {
   wire::ReconcileResponse response;
@@ -61,6 +57,8 @@ std::string describe_operator_cause(const Ruling& ruling) {
     return fmt::format("it has expired and belongs to the unknown cluster {} (wrong_cluster)",
                        ruling.xid.cluster_id);
   }
+  if (ruling.outcome.verdict == txn::Verdict::invalid)
+    return fmt::format("the cluster has never issued its transaction ID ({})", ruling.stuck->reason);
   if (ruling.outcome.reason == txn::Reason::history_lost)
     return "a restore has lost its outcome (history_lost); run `vow recover resolve`";
   return fmt::format("its outcome is no longer known ({})", ruling.stuck->reason);
@@ -73,18 +71,16 @@ RecoveryService::RecoveryService(LeaderContext& leader, TxnRouter& transactions)
   for (const auto& [resource, record] : leader_.machine.resources())
     reports_.inherit(record, need_from_now());
 
-  leader_.rejects_database = [this](const txn::Vote& vote) {
-    return reports_.rejects_voter(vote.resource, vote.table_id, leader_.monotonic_ms());
-  };
+  leader_.rejects_database = [this](const txn::Vote& vote) { return !accept_vote(vote); };
 }
 
 wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& request) {
-  if (reports_.rejects_agent(request.scan, leader_.monotonic_ms()))
-    return wrong_database_response(request.scan);
+  const bool is_known_database = accept_scan(request);
+  if (!is_known_database && request.scan.is_agent) return wrong_database_response(request.scan);
 
   wire::ReconcileResponse response;
   if (request.scan.is_agent) response.__set_wrong_database(false);  // Its absence means release 0.1.0.
-  response.keep_rows = leader_.machine.restore_info().is_recovering;
+  response.keep_rows = leader_.machine.restore_info().is_recovering || !is_known_database;
   response.finished_before = static_cast<std::int64_t>(finished_before(request.scan));
 
   std::vector<Ruling> rulings;
@@ -92,6 +88,9 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
     rulings.push_back(reconcile_branch(found, request, *this));
     response.resolutions.push_back(to_branch_resolution(rulings.back()));
   }
+
+  // A service must finish its own branches even in another database, but its scan says nothing about the resource's.
+  if (!is_known_database) return response;
 
   // A service can leave a barrier row without any session expiring afterwards, for example during a partition.
   const auto is_expired_row = [&](const Ruling& ruling) {
@@ -108,13 +107,22 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
   const ScanReport* const report = reports_.find(request.scan.resource);
   if (report == nullptr) return response;
 
+  // The rows of a restored database show the audit which commits it still has.
+  const KnownDatabase& database = report->database;
+  response.keep_rows |= database.record().is_restored;
+
   if (request.scan.is_agent) {
-    const bool is_known = request.scan.table_id == report->table_id && !report->has_unidentified_service;
-    response.__set_table_id_confirmed(is_known && report->is_confirmed);
-  } else if (report->is_pinned) {
+    response.__set_table_id_confirmed(request.scan.table_id == database.table_id() && database.is_certain());
+  } else if (database.record().is_pinned) {
     response.__set_wants_table_id(true);
   }
   return response;
+}
+
+bool RecoveryService::has_live_initiator(const txn::Xid& xid) const {
+  const bool is_own =
+      xid.cluster_id == leader_.machine.decisions().cluster_id() && xid.deciding_term() == leader_.term;
+  return is_own && leader_.delivery.has_session(txn::SessionNumber(xid.session));
 }
 
 // Barrier rows do not name their resource, so the resources that share a table expire each other's rows.
@@ -124,7 +132,7 @@ std::uint64_t RecoveryService::finished_before(const wire::ReconcileRequest& sca
 
   for (const auto& [resource, other_bound] : expiry_bounds_.overdue()) {
     const ScanReport* const other = reports_.find(resource);
-    if (other != nullptr && other->table_id == scan.table_id) bound = std::min(bound, other_bound);
+    if (other != nullptr && other->database.table_id() == scan.table_id) bound = std::min(bound, other_bound);
   }
   return bound;
 }
@@ -162,16 +170,16 @@ void RecoveryService::retire(const std::string& resource, Callback<void> done) {
     return;
   }
 
-  // Retiring forgets the table ID, after which an agent on any database is accepted. An agent on the wrong
-  // one would find the branch missing and confirm its rollback, while the real branch stays prepared. A
-  // commit is not at risk, because confirming it needs the branch's marker, which the wrong database lacks.
+  if (const auto reason = why_database_is_needed(resource)) return done(reject(Code::invalid, *reason));
+
+  // Retiring would end the findings too, and the next process would bring the damaged database back unnoticed.
   const ScanReport* const report = reports_.find(resource);
-  const bool is_database_known = report != nullptr && report->is_confirmed;
-  if (const auto xid = is_database_known ? find_uncommitted(resource) : std::nullopt) {
-    done(reject(Code::invalid,
-                fmt::format("{} still has a prepared branch of {}; finish it with an agent or a service on "
-                            "its present database, or see `vow tx show`",
-                            vow::quoted(resource), to_string(*xid))));
+  if (report != nullptr &&
+      (report->needs_acknowledgement() || report->database.has_only_older_database(leader_.monotonic_ms()))) {
+    done(
+        reject(Code::invalid, fmt::format("the database of {} may have lost work; first follow the remedy in "
+                                          "`vow status`",
+                                          vow::quoted(resource))));
     return;
   }
 
@@ -184,9 +192,32 @@ void RecoveryService::retire(const std::string& resource, Callback<void> done) {
     return;
   }
 
-  if (!can_replicate_resources(leader_)) return done({});
-  leader_.node.submit(Payload(machine::encode(machine::ForgetResource{resource})),
-                      to_command_callback(std::move(done), NodeId()));
+  replicate_now(resource, std::move(done));
+}
+
+// An agent on another database would find the branch missing and confirm its rollback, while the real branch stays
+// prepared. A commit is not at risk, because confirming it needs the branch's marker, which the other database lacks.
+std::optional<std::string> RecoveryService::why_database_is_needed(const std::string& resource) const {
+  const ScanReport* const report = reports_.find(resource);
+  if (report == nullptr || !report->database.record().is_confirmed) return std::nullopt;
+
+  const std::optional<txn::Xid> xid = find_uncommitted(resource);
+  if (!xid) return std::nullopt;
+  return fmt::format(
+      "{} still has a prepared branch of {}; finish it with an agent or a service on its present database, "
+      "or "
+      "see `vow tx show`",
+      vow::quoted(resource), to_string(*xid));
+}
+
+void RecoveryService::replicate_now(const std::string& resource, Callback<void> done) {
+  if (cluster_version() < machine::remembered_resources_version) return done({});
+
+  machine::Command change = machine::ForgetResource{resource};
+  const ScanReport* const report = reports_.find(resource);
+  if (report != nullptr && report->is_remembered()) change = report->to_record(resource, cluster_version());
+
+  leader_.node.submit(Payload(machine::encode(change)), to_command_callback(std::move(done), NodeId()));
 }
 
 void RecoveryService::on_session_opened(const OpenSessionRequest& request) {
@@ -244,10 +275,12 @@ void RecoveryService::sweep_soon() {
 // Proposes the differences between the reports and the replicated table. A later sweep repeats a rejected proposal.
 void RecoveryService::replicate() {
   const std::uint64_t now_ms = leader_.monotonic_ms();
-  if (!can_replicate_resources(leader_) || proposals_in_flight_ > 0 || now_ms < next_proposal_ms_) return;
+  if (cluster_version() < machine::remembered_resources_version) return;
+  if (proposals_in_flight_ > 0 || now_ms < next_proposal_ms_) return;
 
   // Propose one record per millisecond on average, because a single session can change a thousand.
-  const std::vector<machine::Command> changes = reports_.changes_to(leader_.machine.resources());
+  const std::vector<machine::Command> changes =
+      reports_.changes_to(leader_.machine.resources(), cluster_version());
   next_proposal_ms_ = now_ms + changes.size();
   proposals_in_flight_ = changes.size();
 
@@ -301,7 +334,7 @@ void RecoveryService::release_idle(const BranchSearch& finished) {
     if (report == nullptr || !report->is_idle_since(finished.idle_since_ms)) continue;
 
     // An agent's registration lets stateless participants prepare branches even after it has left.
-    if (!has_branch && !report->is_pinned) {
+    if (!has_branch && !report->database.record().is_pinned) {
       reports_.release(resource);
       sweep_soon();
     } else if (leader_.monotonic_ms() >= *report->unserved_at_ms + release_delay_ms) {

@@ -37,12 +37,20 @@ Ruling rule_for_finished_rows(const wire::FoundBranch& found, RecoveryState& sta
 }
 
 // Returns the reason why the outcome needs an operator, or an empty string.
-std::string_view operator_reason(const txn::Response& outcome, std::uint64_t expired_for_ms) {
+std::string_view operator_reason(const Ruling& ruling, std::uint64_t expired_for_ms) {
+  const txn::Response& outcome = ruling.outcome;
+
+  // A forged xid may be issued later, so the cluster gives it no outcome.
+  if (outcome.verdict == txn::Verdict::invalid && ruling.age_ms >= overdue_branch_ms)
+    return name(outcome.reason);
+
   if (outcome.verdict == txn::Verdict::forgotten)
     return outcome.reason == txn::Reason::none ? name(outcome.verdict) : name(outcome.reason);
 
-  const bool is_abandoned =
-      outcome.verdict == txn::Verdict::wrong_cluster && expired_for_ms >= foreign_branch_grace_ms;
+  // A branch is prepared after its transaction has begun, so its age also counts if its deadline is in the future.
+  const bool is_old = expired_for_ms >= foreign_branch_grace_ms ||
+                      ruling.age_ms >= ruling.xid.timeout_s * std::uint64_t{1'000} + foreign_branch_grace_ms;
+  const bool is_abandoned = outcome.verdict == txn::Verdict::wrong_cluster && is_old;
   return is_abandoned ? name(outcome.verdict) : std::string_view();
 }
 
@@ -52,8 +60,10 @@ std::optional<StuckCause> why_unfinished(const wire::FoundBranch& found, const R
                                          bool is_expired) {
   if (!found.error.empty()) return StuckCause{StuckCause::Kind::finish_failed};
 
-  const bool is_overdue =
-      ruling.age_ms >= overdue_branch_ms && (is_expired || ruling.action == wire::RecoveryAction::rollback);
+  // A leader learns of a later term within seconds, so the xid of an old branch with such a term is forged.
+  const bool has_unknown_term = ruling.outcome.verdict == txn::Verdict::not_leader;
+  const bool is_overdue = ruling.age_ms >= overdue_branch_ms &&
+                          (is_expired || has_unknown_term || ruling.action == wire::RecoveryAction::rollback);
   if (is_overdue) return StuckCause{StuckCause::Kind::overdue};
   return std::nullopt;
 }
@@ -86,9 +96,10 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
     return {.outcome = outcome, .xid = xid, .age_ms = age_ms, .is_unattended = is_own, .needs_service = true};
   }
 
-  // Do not let a barrier row abort its transaction before the deadline. The row exists from its try on, while
-  // the transaction may still be running in another process.
-  const bool may_abort = is_due && (!is_barrier || is_expired) && !request.protected_xids.contains(xid);
+  // Do not abort a transaction that may still be running. A barrier row exists from its try on, and an initiator
+  // votes only after the slowest of its branches has prepared. If that initiator dies, its session's end aborts it.
+  const bool may_be_running = !is_expired && (is_barrier || state.has_live_initiator(xid));
+  const bool may_abort = is_due && !may_be_running && !request.protected_xids.contains(xid);
 
   // Query the outcome. In the role `involved`, the query may roll back the transaction.
   const auto role = may_abort ? txn::CallerRole::involved : txn::CallerRole::watcher;
@@ -96,7 +107,7 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
   ruling.is_unattended =
       found.state == wire::FoundState::prepared && ruling.outcome.verdict != txn::Verdict::wrong_cluster;
 
-  const std::string_view reason = operator_reason(ruling.outcome, expired_for_ms);
+  const std::string_view reason = operator_reason(ruling, expired_for_ms);
   if (!reason.empty()) {
     ruling.action = wire::RecoveryAction::needs_operator;
     ruling.stuck = StuckCause{StuckCause::Kind::needs_operator, reason};

@@ -7,6 +7,7 @@
 //    prepared    rolled back                                       rollback, once the branch is due
 //    prepared    forgotten                                         needs_operator
 //    prepared    of another cluster, a minute after its deadline   needs_operator
+//    prepared    its xid has never been issued, and it is old      needs_operator
 //    finished    past its deadline, and no saga can still run      delete_rows
 //    otherwise                                                     keep
 //
@@ -57,6 +58,8 @@ class RecoveryState {
                                               const std::optional<txn::Preparation>& preparation,
                                               txn::CallerRole role) = 0;
   [[nodiscard]] virtual bool has_sagas(const txn::Xid& xid) const = 0;
+  // Returns true if the session in which the transaction has begun is open.
+  [[nodiscard]] virtual bool has_live_initiator(const txn::Xid& xid) const = 0;
   [[nodiscard]] virtual std::uint64_t clock_ms() const = 0;
 };
 

@@ -7,8 +7,8 @@
 // nothing at all.
 //
 // Any page can therefore add a finding, but only all pages of one process, in order, can clear one. The need
-// for a scan ends only with a scan whose first page arrived after the need arose. An agent's scan is ignored
-// if its table ID, which identifies the database, differs from the known one.
+// for a scan ends only with a scan whose first page arrived after the need arose. A scan of another database
+// than the known one is never recorded.
 #include "coordinator/service/recovery/scan_reports.h"
 
 #include <algorithm>
@@ -43,33 +43,14 @@ void add_stuck_branches(ScanReport::Groups& groups, const std::vector<wire::Foun
 
 void record_health(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
   if (!scan.error.empty()) report.error = scan.error;
-  if (!scan.error.empty() && !scan.is_agent) report.has_unidentified_service = true;
   if (!scan.write_error.empty() || scan.process == report.writes.process)
     report.writes = {scan.write_error, scan.process, now_ms};
 }
 
-void record_table_id(ScanReport& report, const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
-  if (scan.table_id == 0) return;
-
-  // If only an agent has seen the known ID, then that agent is in the wrong database, and no table has changed.
-  const bool differs = scan.table_id < 0 || (report.table_id != 0 && report.table_id != scan.table_id);
-  const bool is_only_from_agent = report.is_pinned && !report.is_confirmed;
-  if (differs && !is_only_from_agent) report.table_change = {scan.process, now_ms};
-
-  // An agent creates the ID, so a service without one is in another database. No agent matches the value -1.
-  if (scan.table_id > 0 || report.is_pinned) {
-    if (report.table_id != scan.table_id) report.table_id_source = scan.process;
-    report.table_id = scan.table_id;
-  }
-  if (scan.table_id < 0) return;
-
-  report.is_pinned |= scan.is_agent;
-  report.is_confirmed |= !scan.is_agent;
-}
-
 // Returns true if the scan is an agent's, and nothing shows that its database is that of the resource's service.
 bool is_unproven(const ScanReport& report, const wire::ReconcileRequest& scan) {
-  return scan.is_agent && scan.lacks_commits && report.has_unidentified_service;
+  const machine::DatabaseRecord& known = report.database.record();
+  return scan.is_agent && scan.lacks_commits && known.has_service && !known.is_confirmed;
 }
 
 // A failed scan keeps the last known state. A service's successful one without an outbox shows that the table is gone.
@@ -95,6 +76,9 @@ void record_sightings(ScanReport& report, const wire::ReconcileRequest& scan, st
   if (!scan.__isset.binlog) return;
   record_sighting(report.working_tables, scan.binlog.working_tables, report, now_ms);
   record_sighting(report.binlog_readers, scan.binlog.readers, report, now_ms);
+
+  // The tables disappear in the cut-over, which is the moment of the damage.
+  if (report.working_tables.exists()) report.past_working_tables = report.working_tables.names;
 }
 
 bool reports_sightings(const wire::ReconcileRequest& scan) {
@@ -130,7 +114,7 @@ void compare_with_need(ScanReport& report, const wire::ReconcileRequest& scan,
 // Replaces the findings with those of a complete scan.
 void finish_scan(ScanReport& report, const wire::ReconcileRequest& scan, ScanReport::Groups&& seen,
                  std::uint64_t now_ms) {
-  if (!scan.is_agent) report.has_unidentified_service = scan.table_id == 0;
+  if (!scan.is_agent) report.database.on_service();
   const bool is_conclusive = !is_unproven(report, scan);
   report.unproven_agent = is_conclusive ? std::string() : scan.process;
   report.needs_service = report.pending.needs_service;
@@ -176,6 +160,17 @@ int scan_report_rank(const ScanReport& report) {
 
 }  // namespace
 
+machine::RememberedResource ScanReport::to_record(const std::string& resource,
+                                                  std::uint32_t cluster_version) const {
+  machine::RememberedResource record{.name = resource,
+                                     .principal = principal,
+                                     .is_active = is_active,
+                                     .database = database.record(),
+                                     .working_tables = past_working_tables};
+  record.limit_to_version(cluster_version);
+  return record;
+}
+
 ScanReport& ScanReports::add(const std::string& resource, const std::string& principal,
                              std::uint64_t now_ms) {
   ScanReport& report = reports_[resource];
@@ -199,15 +194,10 @@ ScanReport* ScanReports::find_or_add(const std::string& resource, const std::str
 
 void ScanReports::inherit(const machine::RememberedResource& resource, const ScanNeed& need) {
   ScanReport& report = add(resource.name, resource.principal, need.at_ms);
-  report.table_id = resource.table_id;
-  report.is_pinned = resource.is_pinned;
-  report.has_unidentified_service = resource.has_unidentified_service;
-  report.is_confirmed = resource.is_confirmed;
   report.is_active = resource.is_active;
-
-  // The record has no times, so these findings last for their whole period again.
-  if (resource.has_table_change) report.table_change = {.process = {}, .at_ms = need.at_ms};
-  if (resource.has_misplaced_vote) report.misplaced_vote_at_ms = need.at_ms;
+  report.past_working_tables = resource.working_tables;
+  report.database = KnownDatabase(resource.database, need.at_ms);
+  if (resource.has_table_change) report.database.on_misplaced_work();
 
   if (resource.is_active && !VOW_INJECTED_BUG(new_leader_needs_no_scan)) report.need = need;
 }
@@ -217,8 +207,7 @@ void ScanReports::on_served(const std::string& resource, const std::string& prin
   ScanReport* const report = find_or_add(resource, principal, /*has_problem=*/false, now_ms);
   if (report == nullptr) return;
 
-  // A new process may use another database than its predecessor, and can vote before its first scan.
-  if (presence == Presence::service) report->has_unidentified_service = true;
+  if (presence == Presence::service) report->database.on_service();
   update_presence(*report, presence, now_ms);
 }
 
@@ -238,29 +227,11 @@ void ScanReports::require_scan(const std::string& resource, const ScanNeed& need
 
 bool ScanReports::erase(const std::string& resource) { return reports_.erase(resource) > 0; }
 
-bool ScanReports::rejects_agent(const wire::ReconcileRequest& scan, std::uint64_t now_ms) {
-  const auto it = reports_.find(scan.resource);
-  if (!scan.is_agent || scan.table_id == 0 || it == reports_.end()) return false;
-
-  ScanReport& report = it->second;
-  if (report.table_id == 0 || report.table_id == scan.table_id) return false;
-  report.misplaced_agent = {scan.process, now_ms};
-  return true;
-}
-
-bool ScanReports::rejects_voter(const std::string& resource, std::int64_t table_id, std::uint64_t now_ms) {
-  const auto it = reports_.find(resource);
-  // Without a known table ID, nothing shows that a process could finish a branch in the voter's database.
-  if (it == reports_.end() || it->second.table_id == 0) return true;
-
-  ScanReport& report = it->second;
-  if (report.table_id != table_id) {
-    report.misplaced_vote_at_ms = now_ms;
-    return true;
-  }
-  report.is_confirmed = true;
-  report.has_unidentified_service = false;  // The resource may no longer have a service that could scan it.
-  return false;
+ScanReport* ScanReports::touch(const std::string& resource, const std::string& principal,
+                               std::uint64_t now_ms) {
+  ScanReport* const report = find_or_add(resource, principal, /*has_problem=*/false, now_ms);
+  if (report != nullptr) report->heard_at_ms = now_ms;
+  return report;
 }
 
 bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,
@@ -270,7 +241,7 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
   add_stuck_branches(seen, scan.branches, rulings, now_ms);
 
   const bool has_problem = !seen.empty() || !scan.error.empty() || !scan.write_error.empty() ||
-                           scan.table_id < 0 || reports_waiting_messages(scan) || reports_sightings(scan);
+                           reports_waiting_messages(scan) || reports_sightings(scan);
   ScanReport* const report = find_or_add(scan.resource, request.principal, has_problem, now_ms);
   if (report == nullptr) {
     if (!has_problem) return true;
@@ -289,7 +260,6 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
   report->heard_at_ms = now_ms;
   report->interval_ms = std::min(static_cast<std::uint64_t>(scan.interval_ms), stuck_retention_ms);
   record_health(*report, scan, now_ms);
-  record_table_id(*report, scan, now_ms);
   record_outbox(*report, scan, now_ms);
   record_sightings(*report, scan, now_ms);
 
@@ -329,12 +299,8 @@ void ScanReports::sweep(std::uint64_t now_ms,
         presence != Presence::none && now_ms >= report.scanned_at_ms + three_intervals_ms + stall_margin_ms;
 
     if (now_ms >= report.writes.at_ms + three_intervals_ms + write_error_margin_ms) report.writes = {};
-    if (report.table_change && now_ms >= report.table_change->at_ms + table_change_retention_ms)
-      report.table_change.reset();
-    if (report.misplaced_agent && now_ms >= report.misplaced_agent->at_ms + misplaced_agent_retention_ms)
-      report.misplaced_agent.reset();
-    if (report.misplaced_vote_at_ms && now_ms >= *report.misplaced_vote_at_ms + table_change_retention_ms)
-      report.misplaced_vote_at_ms.reset();
+    report.database.expire(now_ms);
+    report.roles.expire(now_ms);
     for (Sighting* sighting : {&report.working_tables, &report.binlog_readers, &report.outbox_conflict}) {
       if (now_ms >= sighting->at_ms + sighting_retention_ms) *sighting = {};
     }
@@ -357,7 +323,8 @@ std::vector<std::string> ScanReports::idle_since(std::uint64_t time_ms) const {
   return idle;
 }
 
-std::vector<machine::Command> ScanReports::changes_to(const machine::RememberedResources& replicated) const {
+std::vector<machine::Command> ScanReports::changes_to(const machine::RememberedResources& replicated,
+                                                      std::uint32_t cluster_version) const {
   // The removals come first, because they make room in a full table.
   std::vector<machine::Command> changes;
   for (const auto& [resource, record] : replicated) {
@@ -368,15 +335,7 @@ std::vector<machine::Command> ScanReports::changes_to(const machine::RememberedR
 
   for (const auto& [resource, report] : reports_) {
     if (!report.is_remembered()) continue;
-    const machine::RememberedResource wanted{.name = resource,
-                                             .principal = report.principal,
-                                             .table_id = report.table_id,
-                                             .is_active = report.is_active,
-                                             .is_pinned = report.is_pinned,
-                                             .has_unidentified_service = report.has_unidentified_service,
-                                             .is_confirmed = report.is_confirmed,
-                                             .has_table_change = report.table_change.has_value(),
-                                             .has_misplaced_vote = report.misplaced_vote_at_ms.has_value()};
+    const machine::RememberedResource wanted = report.to_record(resource, cluster_version);
     const auto known = replicated.find(resource);
     if (known == replicated.end() || known->second != wanted) changes.emplace_back(wanted);
   }
@@ -384,6 +343,11 @@ std::vector<machine::Command> ScanReports::changes_to(const machine::RememberedR
 }
 
 const ScanReport* ScanReports::find(const std::string& resource) const {
+  const auto it = reports_.find(resource);
+  return it == reports_.end() ? nullptr : &it->second;
+}
+
+ScanReport* ScanReports::find(const std::string& resource) {
   const auto it = reports_.find(resource);
   return it == reports_.end() ? nullptr : &it->second;
 }

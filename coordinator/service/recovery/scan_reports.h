@@ -26,6 +26,8 @@
 
 #include "common/types/prepared_name.h"
 #include "coordinator/service/quota/ledger.h"
+#include "coordinator/service/recovery/database_roles.h"
+#include "coordinator/service/recovery/known_database.h"
 #include "coordinator/service/recovery/rules.h"
 #include "coordinator/state/machine/command.h"
 
@@ -113,37 +115,35 @@ struct ScanReport {
     std::string process;
     std::uint64_t at_ms = 0;
   } writes;
-  std::int64_t table_id = 0;  // the latest valid one, or -1 if the service lacks the ID of its agent
-  bool is_pinned = false;     // an agent has reported a table ID, so the resource is never released
-  bool is_confirmed = false;  // a service or a voter has reported the table ID
-  // A service has started, failed to scan or scanned without a table ID, and no participant has sent one since.
-  // That service may use another database than the known one.
-  bool has_unidentified_service = false;
+  KnownDatabase database;
+  DatabaseRoles roles;
   // The agent of the latest scan, if nothing shows that its database is the service's.
   std::string unproven_agent;
   // The latest scan was an agent's, and listed barrier rows from before the need.
   bool needs_service = false;
-  // A scan whose table ID was missing or differed from the one before.
-  struct TableChange {
-    std::string process;  // empty if the scan was sent to an earlier leader
-    std::uint64_t at_ms = 0;
-  };
-  std::optional<TableChange> table_change;            // the latest one that was accepted
-  std::optional<TableChange> misplaced_agent;         // the latest one that was ignored
-  std::optional<std::uint64_t> misplaced_vote_at_ms;  // of the latest vote with another table ID
-  std::string table_id_source;  // the process that has last changed the table ID in this term
   std::optional<OutboxScan> outbox;
   Sighting working_tables;
+  std::string past_working_tables;  // the latest ones, until an operator acknowledges them
   Sighting binlog_readers;
   Sighting outbox_conflict;
 
   [[nodiscard]] bool is_failing() const { return is_stalled || !error.empty(); }
+  // Returns true if the database may have been damaged, and no operator has acknowledged that.
+  [[nodiscard]] bool needs_acknowledgement() const {
+    const machine::DatabaseRecord& record = database.record();
+    return record.has_misplaced_work || record.has_loss() || !past_working_tables.empty();
+  }
   [[nodiscard]] bool is_unhealthy() const {
-    return is_failing() || is_abandoned || !writes.error.empty() || table_change || misplaced_agent ||
-           misplaced_vote_at_ms || working_tables.exists() || outbox_conflict.exists() ||
+    return is_failing() || is_abandoned || !writes.error.empty() || needs_acknowledgement() ||
+           database.rejection() || roles.find_mismatch() || outbox_conflict.exists() ||
            (outbox && outbox->is_failing());
   }
-  [[nodiscard]] bool is_remembered() const { return is_active || is_pinned || table_change; }
+  [[nodiscard]] bool is_remembered() const {
+    return is_active || database.record().is_pinned || needs_acknowledgement();
+  }
+  // Returns the record for a cluster of this version.
+  [[nodiscard]] machine::RememberedResource to_record(const std::string& resource,
+                                                      std::uint32_t cluster_version) const;
   // Returns true if the resource is active, has been unserved since `time_ms`, and has no known reason to stay
   // active.
   [[nodiscard]] bool is_idle_since(std::uint64_t time_ms) const {
@@ -167,8 +167,6 @@ class ScanReports {
   static constexpr std::uint64_t stall_margin_ms = 60'000;
   // A report of failing writes expires after three intervals plus this time.
   static constexpr std::uint64_t write_error_margin_ms = 15'000;
-  static constexpr std::uint64_t table_change_retention_ms = 3'600'000;
-  static constexpr std::uint64_t misplaced_agent_retention_ms = 30'000;
   // Outlasts a restart of the agent, but ends the finding of an agent that was removed.
   static constexpr std::uint64_t sighting_retention_ms = 600'000;
   // Allows for a restart of the service, and for its reconnect after a leader change.
@@ -183,10 +181,9 @@ class ScanReports {
   // error, waiting messages or a tool on its binary log, but there is no capacity for its report.
   [[nodiscard]] bool record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,
                             std::uint64_t now_ms);
-  // Returns true, and notes the agent, if the scan is an agent's and has another table ID than the resource.
-  [[nodiscard]] bool rejects_agent(const wire::ReconcileRequest& scan, std::uint64_t now_ms);
-  // Returns true unless the table ID of a stateless participant's vote is the resource's, which the vote confirms.
-  [[nodiscard]] bool rejects_voter(const std::string& resource, std::int64_t table_id, std::uint64_t now_ms);
+  // Returns the report of a resource that a process has just named, or null if there is no capacity for a new one.
+  [[nodiscard]] ScanReport* touch(const std::string& resource, const std::string& principal,
+                                  std::uint64_t now_ms);
 
   // Adds the report of a resource that an earlier leader has remembered, regardless of the quota.
   void inherit(const machine::RememberedResource& resource, const ScanNeed& need);
@@ -205,10 +202,11 @@ class ScanReports {
   // Returns the resources for which ScanReport::is_idle_since() holds.
   [[nodiscard]] std::vector<std::string> idle_since(std::uint64_t time_ms) const;
   // Returns the commands after which `replicated` has exactly the remembered resources.
-  [[nodiscard]] std::vector<machine::Command> changes_to(
-      const machine::RememberedResources& replicated) const;
+  [[nodiscard]] std::vector<machine::Command> changes_to(const machine::RememberedResources& replicated,
+                                                         std::uint32_t cluster_version) const;
   // Returns null if the resource has no report.
   [[nodiscard]] const ScanReport* find(const std::string& resource) const;
+  [[nodiscard]] ScanReport* find(const std::string& resource);
   // Returns the reported branches of a transaction, except those that need an operator. A branch may appear more
   // than once.
   [[nodiscard]] std::vector<ReportedBranch> find_branches(const txn::Xid& xid) const;

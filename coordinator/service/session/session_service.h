@@ -30,6 +30,9 @@ class SessionService final : public SessionApi {
   Result<wire::ReconcileResponse, Error> reconcile(const ReconcileRequest& request) override {
     return recovery_.reconcile(request);
   }
+  Result<wire::CheckDatabaseResponse, Error> check_database(const CheckDatabaseRequest& request) override {
+    return recovery_.check_database(request);
+  }
 
   // Ends the polls that are cancelled or outdated, retires lost sessions, and expires scan reports.
   void tick();

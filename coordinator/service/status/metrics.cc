@@ -19,6 +19,22 @@ std::vector<ResourceInfo> limit_cardinality(std::vector<ResourceInfo> resources)
   return resources;
 }
 
+void add_database_metrics(const ScanReport& report, const MetricLabels& label, std::uint64_t now_ms,
+                          std::vector<Metric>& result) {
+  const KnownDatabase& known = report.database;
+  const bool is_older = known.has_only_older_database(now_ms);
+  const bool has_mismatch = (known.rejection() && !is_older) || known.record().has_misplaced_work;
+
+  result.push_back(gauge("vow_database_behind", "1 if the database has gone back in time, otherwise 0",
+                         is_older || known.record().has_loss() ? 1 : 0, label));
+  result.push_back(gauge("vow_database_mismatch",
+                         "1 if a process is connected to a copy or to another database, otherwise 0",
+                         has_mismatch ? 1 : 0, label));
+  result.push_back(gauge("vow_role_mismatch",
+                         "1 if a process has a role that cannot finish the branches of another, otherwise 0",
+                         report.roles.find_mismatch() ? 1 : 0, label));
+}
+
 void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
   const std::uint64_t now_ms = leader.context().monotonic_ms();
   for (const auto& [resource, report] : leader.scan_reports().worst(max_exported_resources)) {
@@ -43,22 +59,20 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
                            label));
     result.push_back(gauge("vow_recovery_oldest_seconds", "Age of the oldest stuck prepared branch",
                            static_cast<double>(oldest_ms) / 1000.0, label));
-    result.push_back(gauge(
-        "vow_recovery_failing", "1 if the scans for prepared branches fail or have stopped, otherwise 0",
-        report->is_failing() || report->misplaced_agent || report->misplaced_vote_at_ms ? 1 : 0, label));
+    result.push_back(gauge("vow_recovery_failing",
+                           "1 if the scans for prepared branches fail or have stopped, otherwise 0",
+                           report->is_failing() ? 1 : 0, label));
     result.push_back(gauge("vow_resource_abandoned",
                            "1 if the resource has no instance and may have prepared branches, otherwise 0",
                            report->is_abandoned ? 1 : 0, label));
 
-    const bool is_database_failing = !report->writes.error.empty() || report->table_change.has_value();
-    result.push_back(
-        gauge("vow_database_failing",
-              "1 if the database's commits keep failing or its barrier table has changed, otherwise 0",
-              is_database_failing ? 1 : 0, label));
+    result.push_back(gauge("vow_database_failing", "1 if the database's commits keep failing, otherwise 0",
+                           report->writes.error.empty() ? 0 : 1, label));
+    add_database_metrics(*report, label, now_ms, result);
 
     result.push_back(gauge("vow_unsafe_schema_change",
-                           "1 if the database has working tables of gh-ost or Spirit, otherwise 0",
-                           report->working_tables.exists() ? 1 : 0, label));
+                           "1 if the database has had working tables of gh-ost or Spirit, otherwise 0",
+                           report->past_working_tables.empty() ? 0 : 1, label));
     result.push_back(
         gauge("vow_unknown_binlog_reader",
               "1 if a reader of the database's binary log is not known to be a replica, otherwise 0",
@@ -225,6 +239,10 @@ void add_transaction_metrics(const Leader& leader, std::vector<Metric>& result) 
                            "Total number of decisions resumed from earlier terms", counters.resumed));
   result.push_back(
       counter("vow_votes_total", "Total number of votes received, including duplicates", counters.votes));
+  result.push_back(
+      counter("vow_commits_not_visible_total",
+              "Total number of waits for a commit that timed out before all branches had finished",
+              counters.not_visible));
 }
 
 void add_named_lock_metrics(const Leader& leader, const locks::LockTable& table,

@@ -19,9 +19,15 @@ std::string operator_remedy(const Ruling& ruling) {
   if (ruling.outcome.verdict == txn::Verdict::wrong_cluster) {
     return fmt::format(
         "Do not finish the branch manually: its transaction may have committed in other databases. If "
-        "cluster {} exists, connect the service to it. If it is lost, restore it, even without a backup; see "
-        "`vow explain VOW-2010`.",
+        "this database is a copy, such as for staging, run `vow database adopt`. Otherwise connect the "
+        "service "
+        "to cluster {}. If that cluster is lost, restore it, even without a backup; see `vow explain "
+        "VOW-2010`.",
         ruling.xid.cluster_id);
+  }
+  if (ruling.outcome.verdict == txn::Verdict::invalid) {
+    return "No transaction has this branch. Find the process that has prepared it, and roll it back "
+           "manually.";
   }
   if (ruling.outcome.reason == txn::Reason::history_lost) {
     return "Do not finish the branch manually: its transaction may have committed in other databases. "
@@ -114,27 +120,6 @@ void add_failing_writes(const std::string& resource, const ScanReport& report, F
   finding.__set_resource(resource);
 }
 
-void add_table_change(const std::string& resource, const ScanReport::TableChange& change,
-                      std::uint64_t now_ms, Findings& findings) {
-  const bool is_inherited = change.process.empty();
-  const std::string process = is_inherited ? "A process" : change.process;
-  const std::string time =
-      is_inherited ? "before the last leader change" : humanize_duration(now_ms - change.at_ms) + " ago";
-
-  add_finding(
-      findings, "barrier_table_changed", Severity::critical,
-      fmt::format(
-          "{} found the table vow_branch of {} missing, emptied or replaced {}, so cancellations "
-          "and compensations may be skipped, and branches may have stayed prepared in another database.",
-          process, resource, time),
-      fmt::format(
-          "Connect all processes of {0} to one database, and keep migrations from dropping Vow's tables. "
-          "Then restart the service, and run `vow audit --db {0}=URL` and `vow doctor --orphans`. This "
-          "finding ends after an hour without such a change or a leader change.",
-          resource))
-      .__set_resource(resource);
-}
-
 void add_abandoned_resource(const std::string& resource, const ScanNeed& need, std::uint64_t now_ms,
                             Findings& findings) {
   const std::string age = humanize_duration(now_ms - need.at_ms);
@@ -174,41 +159,96 @@ void add_abandoned_actions(const std::string& resource, Findings& findings) {
       .__set_resource(resource);
 }
 
-// This is only a warning, because the agent does not serve the resource.
-void add_misplaced_agent(const std::string& resource, const ScanReport& report, Findings& findings) {
-  const std::string source =
-      report.table_id_source.empty() ? "" : fmt::format(", which {} has reported", report.table_id_source);
+// While the known database is in use, this is only a warning, because the rejected process does no work.
+void add_rejection(const std::string& resource, const KnownDatabase& known, std::uint64_t now_ms,
+                   Findings& findings) {
+  const char* const kind = known.has_only_older_database(now_ms) ? "database_behind" : "database_mismatch";
+  const auto [cause, remedy] = describe_rejection(resource, known, now_ms);
+
+  add_finding(findings, kind, known.is_in_use(now_ms) ? Severity::warning : Severity::critical,
+              cause + " Vow rejects that database.", remedy)
+      .__set_resource(resource);
+}
+
+void add_misplaced_work(const std::string& resource, Findings& findings) {
   add_finding(
-      findings, "database_mismatch", Severity::warning,
-      fmt::format("The agent {} does not serve {}, because it is connected to another database than the one "
-                  "that the cluster knows under that name{}.",
-                  report.misplaced_agent->process, resource, source),
-      fmt::format("Correct the URL in the agent's file. If that URL is right, stop the "
-                  "processes that use the other database, and run `vow participants retire {}`; see "
-                  "docs/operate/runbooks/retire-a-service.md.",
-                  resource))
+      findings, "database_mismatch", Severity::critical,
+      fmt::format(
+          "A participant of {} may have worked in a database that the cluster does not know for it, or after "
+          "its table vow_branch was dropped or emptied. Transactions may be half applied, "
+          "compensations may have been skipped, and branches may be left prepared there.",
+          resource),
+      fmt::format(
+          "Connect all processes of {0} to one database, with an agent if one is stateless. Run `vow audit "
+          "--db {0}=URL`, and `vow doctor --orphans` on the other database. This finding lasts until "
+          "you run `vow database acknowledge {0}`.",
+          resource))
       .__set_resource(resource);
 }
 
-void add_misplaced_vote(const std::string& resource, Findings& findings) {
-  add_finding(findings, "database_mismatch", Severity::warning,
-              fmt::format("A stateless participant prepared a branch of {} in another database than the "
-                          "agent's. Its vote was rejected, but no agent can finish that branch.",
-                          resource),
-              "Compare the participant's database with the URL in the agent's file, and run `vow doctor "
-              "--orphans` on the wrong one. This finding ends after an hour without such a vote or a "
-              "leader change.")
+void add_loss(const std::string& resource, const machine::DatabaseRecord& record, Findings& findings) {
+  const std::string start = record.lost_after_ms == 0 ? "" : "from " + format_utc(record.lost_after_ms) + " ";
+  const std::string interval = start + "up to " + format_utc(record.lost_before_ms);
+
+  // The database is no longer the restored one if the original has returned.
+  std::string cause = fmt::format("An agent of {} was connected to a database that lacked", resource);
+  std::string last_step = fmt::format("vow database acknowledge {}", resource);
+  if (record.is_restored) {
+    cause = fmt::format("The database of {} has been restored, or has failed over with a loss. It lacks",
+                        resource);
+    last_step = fmt::format("vow database adopt --db {}=URL", resource);
+  }
+
+  add_finding(
+      findings, "database_behind", Severity::critical,
+      fmt::format("{} the commits {}, so transactions may be half applied.", cause, interval),
+      fmt::format("Run `vow audit --db {}=URL`, and repair the work that it names. This finding lasts until "
+                  "you run `{}`. See docs/operate/runbooks/replace-a-database.md.",
+                  resource, last_step))
       .__set_resource(resource);
 }
 
-void add_unsafe_schema_change(const std::string& resource, const Sighting& tables, Findings& findings) {
+// A stateless participant cannot work at all. A service finishes its own branches until it dies.
+void add_role_mismatch(const std::string& resource, const DatabaseRoles& roles, const RoleMismatch& mismatch,
+                       Findings& findings) {
+  const auto& [preparer, finisher] = mismatch;
+  const bool is_rejected = preparer.reporter == Reporter::stateless && roles.find_unable_agent(preparer.role);
+
+  add_finding(
+      findings, "role_mismatch", is_rejected ? Severity::critical : Severity::warning,
+      fmt::format("{} connects to {} with the role {}, and cannot finish the branches that {} prepares "
+                  "with the role {}.",
+                  finisher.process, resource, finisher.role, preparer.process, preparer.role),
+      role_remedy(mismatch))
+      .__set_resource(resource);
+}
+
+void diagnose_database(const std::string& resource, const ScanReport& report, std::uint64_t now_ms,
+                       Findings& findings) {
+  const KnownDatabase& known = report.database;
+  if (known.record().has_loss()) add_loss(resource, known.record(), findings);
+  if (known.rejection()) add_rejection(resource, known, now_ms, findings);
+  if (known.record().has_misplaced_work) add_misplaced_work(resource, findings);
+
+  if (const auto mismatch = report.roles.find_mismatch())
+    add_role_mismatch(resource, report.roles, *mismatch, findings);
+}
+
+void add_unsafe_schema_change(const std::string& resource, const ScanReport& report, Findings& findings) {
+  const bool is_running = report.working_tables.exists();
+  const std::string remedy =
+      is_running
+          ? "Do not cut over. Stop the tool, drop its tables, and use ALTER TABLE or pt-online-schema-change."
+          : "If the tool has cut over, compare the table with its original, and repair it.";
+
   add_finding(
       findings, "unsafe_schema_change", Severity::critical,
-      fmt::format("{} has working tables of gh-ost or Spirit, whose cut-over can make rolled-back work "
-                  "permanent: {}.",
-                  resource, tables.names),
-      "Do not cut over. Stop the tool, drop its tables, and use ALTER TABLE or "
-      "pt-online-schema-change. See docs/operate/runbooks/change-a-schema.md.")
+      fmt::format("{} {} working tables of gh-ost or Spirit, whose cut-over can make rolled-back work "
+                  "permanent, and lose committed work: {}.",
+                  resource, is_running ? "has" : "has had", report.past_working_tables),
+      fmt::format("{} This finding lasts until you run `vow database acknowledge {}`. See "
+                  "docs/operate/runbooks/change-a-schema.md.",
+                  remedy, resource))
       .__set_resource(resource);
 }
 
@@ -307,11 +347,8 @@ void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& finding
     }
     if (report->is_failing()) findings.push_back(failing_scan_finding(*resource, *report, now_ms));
     if (!report->writes.error.empty()) add_failing_writes(*resource, *report, findings);
-    if (report->table_change) add_table_change(*resource, *report->table_change, now_ms, findings);
-    if (report->misplaced_agent) add_misplaced_agent(*resource, *report, findings);
-    if (report->misplaced_vote_at_ms) add_misplaced_vote(*resource, findings);
-    if (report->working_tables.exists())
-      add_unsafe_schema_change(*resource, report->working_tables, findings);
+    diagnose_database(*resource, *report, now_ms, findings);
+    if (!report->past_working_tables.empty()) add_unsafe_schema_change(*resource, *report, findings);
     if (report->binlog_readers.exists())
       add_unknown_binlog_reader(*resource, report->binlog_readers, findings);
     if (report->outbox_conflict.exists()) add_outbox_conflict(*resource, report->outbox_conflict, findings);

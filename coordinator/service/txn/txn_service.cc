@@ -139,8 +139,10 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
     return finish_response(vote.xid, backlog_full);
 
   // A repeated commit repeats its votes, which keep their response even if the agent has died since.
+  const bool may_be_unserved =
+      vote.is_stateless || leader_.delivery.is_blocked(vote.resource, vote.preparation);
   const bool needs_check =
-      vote.is_stateless && (is_new_vote(vote) || VOW_INJECTED_BUG(unserved_before_outcome));
+      may_be_unserved && (is_new_vote(vote) || VOW_INJECTED_BUG(unserved_before_outcome));
   if (needs_check && leader_.is_unserved(vote)) {
     if (leader_.awaits_sessions()) return {txn::Verdict::unknown};
     if (VOW_INJECTED_BUG(unserved_before_outcome))
@@ -242,6 +244,14 @@ void TxnService::await_commit(const CommitRequest& commit, const txn::Response& 
 // and an initiator would take `open` for a rejection, and request a rollback. `pending` makes it repeat the request.
 txn::Response TxnService::response_after_wait(const txn::Xid& xid) {
   const txn::Response response = peek_outcome(xid);
+
+  // An initiator first waits only briefly, and then again.
+  constexpr std::uint64_t min_counted_ms = 1'000;
+  const txn::Transaction* const transaction = table_.find(xid);
+  const bool is_committing = transaction != nullptr && transaction->state == txn::State::committing;
+  if (is_committing && leader_.clock_ms() >= transaction->decided.ms(xid) + min_counted_ms)
+    ++counters_.not_visible;
+
   return response.verdict == txn::Verdict::open ? txn::Response{txn::Verdict::pending} : response;
 }
 

@@ -103,6 +103,7 @@ class TxnService {
     std::uint64_t finished = 0;
     std::uint64_t resumed = 0;
     std::uint64_t votes = 0;
+    std::uint64_t not_visible = 0;  // waits for a commit that have ended before its branches
   };
   [[nodiscard]] const Counters& counters() const { return counters_; }
   [[nodiscard]] const DurationHistogram& decision_latency() const { return decision_latency_; }

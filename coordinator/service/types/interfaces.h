@@ -34,6 +34,9 @@ class SessionApi {
       txn::SessionNumber session, std::vector<wire::LockWait> waits) = 0;
   // Returns an action for each branch that a participant has found (recovery/rules.h). Needs no session.
   [[nodiscard]] virtual Result<wire::ReconcileResponse, Error> reconcile(const ReconcileRequest& request) = 0;
+  // Compares a process's database with the resource's (recovery/known_database.h). Needs no session.
+  [[nodiscard]] virtual Result<wire::CheckDatabaseResponse, Error> check_database(
+      const CheckDatabaseRequest& request) = 0;
 };
 
 // Native and registered transactions (router/txn_router.h). A follower responds with the final outcomes of
@@ -137,6 +140,10 @@ class AdminApi {
                            Callback<void> done) = 0;
   // Forgets a resource that no process serves.
   virtual void retire_resource(const std::string& resource, Callback<void> done) = 0;
+  virtual void adopt_database(const wire::AdoptDatabaseRequest& request,
+                              Callback<wire::AdoptDatabaseResponse> done) = 0;
+  // Ends the findings about past damage to the resource's database.
+  virtual void acknowledge_findings(const std::string& resource, Callback<void> done) = 0;
   virtual void set_members(machine::DeclareMembers declared, Callback<void> done) = 0;
   // Admits the node at a declared peer address as a learner.
   virtual void add_member(NodeId node, const std::string& address, Callback<void> done) = 0;

@@ -83,6 +83,11 @@ struct ReconcileRequest {
   std::string principal{};                   // empty if authentication is disabled
 };
 
+struct CheckDatabaseRequest {
+  wire::CheckDatabaseRequest check;
+  std::string principal{};  // empty if authentication is disabled
+};
+
 // The parameters that a client needs to generate xids locally.
 struct OpenSessionResponse {
   txn::SessionNumber session;

@@ -48,9 +48,12 @@ void map_fields(auto& codec, Is<txn::ForceOutcome> auto& v) {
 void map_fields(auto& codec, Is<FinishRecovery> auto& v) { schema::FinishRecovery(codec, v.timestamp_ms); }
 void map_fields(auto& codec, Is<RecordBackup> auto& v) { schema::RecordBackup(codec, v.timestamp_ms); }
 void map_fields(auto& codec, Is<RememberedResource> auto& v) {
-  schema::RememberedResource(codec, v.name, v.principal, v.table_id, v.is_active, v.is_pinned,
-                             v.has_unidentified_service, v.is_confirmed, v.has_table_change,
-                             v.has_misplaced_vote);
+  auto& database = v.database;
+  schema::RememberedResource(codec, v.name, v.principal, database.table_id, v.is_active, database.is_pinned,
+                             database.has_service, database.is_confirmed, v.has_table_change,
+                             database.has_misplaced_work, database.position, database.is_restored,
+                             database.restored_position, database.lost_after_ms, database.lost_before_ms,
+                             v.working_tables);
 }
 void map_fields(auto& codec, Is<ForgetResource> auto& v) { schema::ForgetResource(codec, v.name); }
 void map_fields(auto& codec, Is<RestoreInfo> auto& v) {

@@ -145,6 +145,11 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
       throw std::runtime_error("this process no longer serves " + command.resource);
     }
 
+    // Another instance may be connected to the right database.
+    report.reassign = true;
+    pin->role.require_database(command.xid);
+    report.reassign = false;
+
     invoke_step(command, *pin, report);
     report.completed = true;
     running_step.finish(is_execution ? "completed" : "compensated");

@@ -1,13 +1,13 @@
 // The duties of this process toward one resource.
 //
-// A service prepares branches in its own database, so that database is the resource's by definition. A process that
-// only finishes the branches of others has no such certainty: its URL may lead elsewhere, where a prepared branch is
-// missing and so looks as if it had been rolled back. The SDK therefore leaves each step that depends on the
-// database's identity to this interface. ServiceRole implements it for applications.
+// A process may be connected to another database than the resource's, or to a copy. A prepared branch is missing there,
+// and so looks as if it had been rolled back. A service and an agent have different evidence of their database, so the
+// SDK leaves each step that depends on it to this interface. ServiceRole implements it for applications.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <string_view>
 
 #include "common/rpc/client.h"
 
@@ -20,6 +20,7 @@ class ResourceRole {
   struct Identity {
     std::int64_t table_id = 0;  // 0 if it is unknown
     bool is_requested = false;  // a leader has asked for the table ID
+    bool is_rejected = false;   // a cluster has rejected the database
   };
   // The operations of recovery, from which try_scan() chooses.
   struct ScanSteps {
@@ -36,6 +37,10 @@ class ResourceRole {
 
   // Returns true if the session with this cluster may announce the resource. Called under the client mutex.
   [[nodiscard]] virtual bool is_served_in(std::uint32_t cluster_id) const = 0;
+  // Throws if a cluster has rejected the database. Does not wait.
+  virtual void throw_if_rejected() const {}
+  // Throws unless the cluster of this transaction accepts the database. Checks it first, if that has not been done yet.
+  virtual void require_database(std::string_view /*xid*/) {}
   // Executes a command for a branch, or returns false to leave it to PhaseTwo. Throws unless the command may be
   // reported as completed.
   [[nodiscard]] virtual bool try_execute(const wire::Command& command, wire::Report& report) = 0;

@@ -52,6 +52,7 @@ call make_call(const std::shared_ptr<sdk::Transaction>& transaction, sdk::Transa
 
 const std::string& tx::xid() const { return transaction_->expose_xid(); }
 std::chrono::steady_clock::time_point tx::deadline() const { return transaction_->deadline(); }
+bool tx::visible() const { return transaction_->is_visible(); }
 
 void tx::before_prepare(blocking_function<> callback) {
   transaction_->callbacks().add_before_prepare(std::move(callback));

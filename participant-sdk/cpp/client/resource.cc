@@ -3,7 +3,7 @@
 #include <new>
 #include <utility>
 
-#include "participant-sdk/cpp/recovery/service_role.h"
+#include "participant-sdk/cpp/client/service_role.h"
 #include "participant-sdk/cpp/support/errors.h"
 #include "participant-sdk/cpp/tcc/actions.h"
 #include "participant-sdk/cpp/transaction/transaction.h"
@@ -43,7 +43,7 @@ resource::resource(client& owner, std::string name, std::unique_ptr<database> db
       name_(std::move(name)),
       database_(std::move(db)),
       actions_(std::make_shared<sdk::Actions>(database_->records(), name_)),
-      role_(std::make_unique<sdk::ServiceRole>(*database_, has_actions_)) {
+      role_(std::make_unique<sdk::ServiceRole>(*core_, name_, *database_, has_actions_)) {
   if (name_.empty() || name_.size() > 64) {
     throw sdk::bad_options(
         "a resource name must have 1 to 64 characters, not " + std::to_string(name_.size()),

@@ -171,6 +171,13 @@ void Recovery::try_scan(const Resource& resource, State& state) {
       state.delay = std::min(state.delay, follow_up_delay);
     }
     if (has_scanned) return;
+
+    // Check again soon, because an operator may adopt the database at any time.
+    if (state.identity.is_rejected) {
+      state.delay = std::min(state.delay, follow_up_delay);
+      ++state.found;
+      return;
+    }
   } catch (const std::exception& failure) {
     state.scan_error = without_retry_advice(failure);
     runtime_.log(log_level::warning, fmt::format("cannot scan {}: {}", resource.name, state.scan_error));
@@ -329,6 +336,8 @@ void Recovery::reconcile_share(CoordinatorSession& session, const Resource& reso
                                Share& share, bool is_scan) {
   const Found& found = share.branches;
   const client_options& options = runtime_.options();
+  share.is_other_database = state.identity.is_rejected;
+
   wire::ReconcileRequest request;
   request.resource = resource.name;
   request.process = options.process;
@@ -408,7 +417,8 @@ void Recovery::finish(const Resource& resource, Share& share, const std::string&
     const bool is_finished = phase_two_.finish(resource.name, id, action, PhaseTwo::Source::listing);
     if (!is_finished) return;
 
-    phase_two_.acknowledge(id, action, resource.name);  // Stops the coordinator's retries.
+    // Stop the coordinator's retries, unless this may be the copy of a branch that is still prepared in the original.
+    if (!share.is_other_database) phase_two_.acknowledge(id, action, resource.name);
     runtime_.log(log_level::info, fmt::format("{} was left prepared in {}: {}", name, resource.name,
                                               commits ? "committed" : "rolled back"));
     share.has_finished_any = true;

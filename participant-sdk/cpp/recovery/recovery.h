@@ -43,6 +43,7 @@ class Recovery {
     bool has_finished_any = false;
     bool may_delete_rows = false;
     bool wants_table_id = false;
+    bool is_other_database = false;
     std::int64_t finished_before = 0;
   };
   // The rows that may expire, for each cluster that has responded without keep_rows.

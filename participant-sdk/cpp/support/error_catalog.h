@@ -281,6 +281,9 @@ inline constexpr sdk::ErrorTemplate<vow::error, 2> snapshot_ended{
 inline constexpr sdk::ErrorTemplate<vow::unavailable, 4> queue_full{
     "VOW-5090", "cannot begin '{}': all threads are busy (workers = {}) and the queue is full (max_queued = {})",
     "reduce the load, or raise these limits in client_options::{}", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 2> database_rejected{
+    "VOW-5170", "the cluster rejects the database of '{}': {}",
+    "see `vow explain VOW-5170`", {}};
 inline constexpr sdk::ErrorTemplate<vow::error, 0> branch_committed_manually{
     "VOW-5222", "{name} cannot be rolled back: it was committed outside Vow",
     "this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data", sdk::unknown_outcome};

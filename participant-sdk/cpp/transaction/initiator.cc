@@ -64,6 +64,13 @@ void Initiator::commit() {
   run_commit();
   state_ = State::committed;
 
+  // Without a completion timeout, the application has chosen not to wait.
+  context_.is_visible = !has_unfinished_branch_ && !branches_.has_unfinished();
+  if (!context_.is_visible && context_.options.completion_timeout.count() > 0) {
+    context_.core.log(log_level::warning, "'" + context_.name + "' has committed as " + context_.xid +
+                                              ", but its changes may not be visible yet; see `vow tx show`");
+  }
+
   context_.span.finish("committed");
   callbacks_.complete(/*is_committed=*/true);
 }

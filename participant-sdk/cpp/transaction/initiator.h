@@ -62,6 +62,10 @@ class Initiator : public Transaction {
   // Finishes the branches of this process after decide(), and returns whether the transaction has committed. If the
   // outcome is unknown, leaves them in doubt and throws.
   [[nodiscard]] bool finish(const LeaderResponse& response);
+  // Waits a limited time for the branches of a committed transaction.
+  void await_commit(const wire::CommitRequest& decided) {
+    has_unfinished_branch_ = !requests_.await_commit(decided);
+  }
   // Rolls back here and at the coordinator. If `may_announce`, the coordinator learns of it first.
   void roll_back_everywhere(bool may_announce);
 
@@ -73,6 +77,7 @@ class Initiator : public Transaction {
  private:
   std::atomic<bool> needed_coordinator_{false};
   bool has_awaited_rollback_ = false;
+  bool has_unfinished_branch_ = false;
 };
 
 // Returns the sequel of a rollback after which the application gets this exception.

@@ -95,7 +95,7 @@ void NativeInitiator::commit_two_phase() {
 
   // A follower of 0.1.0 does not count the unfinished branches, but redirects a request that waits.
   const bool may_be_unfinished = has_waited ? response->unfinished > 0 : has_remote_branches;
-  if (may_be_unfinished) requests_.await_commit(commit_request(prepared));
+  if (may_be_unfinished) await_commit(commit_request(prepared));
 }
 
 wire::CommitRequest NativeInitiator::commit_request(const std::vector<Enlisted*>& prepared) const {

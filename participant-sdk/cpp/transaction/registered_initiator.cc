@@ -83,7 +83,7 @@ void RegisteredInitiator::run_commit() {
   // Phase two.
   const bool is_committed = finish(response);
   if (!is_committed) throw rollback_error(*response, context_.xid, context_.name);
-  if (response->unfinished > 0) requests_.await_commit(request);
+  if (response->unfinished > 0) await_commit(request);
 }
 
 void RegisteredInitiator::vote_for(const Enlisted& prepared) {

@@ -103,6 +103,7 @@ branch& Transaction::begin_branch(Gate::Lock lock, resource& target, access_mode
   lock.unlock();
 
   const auto begin = [&](const preparation& id) {
+    target.role_->throw_if_rejected();
     auto work = target.database_->begin({.id = id,
                                          .deadline = deadline(),
                                          .mode = plan.mode,
@@ -148,6 +149,7 @@ void Transaction::enlist_barrier(resource& target, const Branches::Make& make) {
     uses_.check_begin(gate_.lock(), target.name(), Use::Kind::written);
     context_.await_session();
     context_.check_deadline(target.name(), "begin");
+    target.role_->require_database(context_.xid);
     branches_.begin(target.name(), name, access_mode::read_write, run_try);
   } catch (const error&) {
     set_rollback_only(std::current_exception());

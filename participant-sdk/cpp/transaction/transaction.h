@@ -59,6 +59,7 @@ class Transaction {
   [[nodiscard]] bool is_registered() const { return context_.is_registered; }
   // Returns the deadline by the system's monotonic clock.
   [[nodiscard]] Instant deadline() const { return context_.core.clock().to_steady(context_.deadline); }
+  [[nodiscard]] bool is_visible() const { return context_.is_visible; }
   // Sleeps. Returns false if a stop was requested.
   [[nodiscard]] bool sleep_for(std::chrono::milliseconds time) const;
 

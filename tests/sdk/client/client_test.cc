@@ -184,7 +184,7 @@ TEST_F(OneClient, KeepsBranchesPreparedWhileOutcomeIsUnknown) {
 
 TEST_F(OneClient, RollsBackPreparedBranchWithoutVote) {
   std::string xid;
-  client_.run("look", [&](tx& txn) { xid = txn.xid(); });
+  client_.run("look", {.timeout = 2s}, [&](tx& txn) { xid = txn.xid(); });
   stock_store_.prepare(preparation{xid, "b", 1}.name(), {{"thing", 1'000}});
   EXPECT_TRUE(eventually([&] { return stock_store_.prepared() == 0; }));
   EXPECT_EQ(client_.wait_for_outcome(xid, 5s), outcome::rolled_back);
@@ -193,7 +193,7 @@ TEST_F(OneClient, RollsBackPreparedBranchWithoutVote) {
 
 TEST_F(OneClient, RecoversDatabasesIndependently) {
   std::string xid;
-  client_.run("look", retrying, [&](tx& txn) { xid = txn.xid(); });
+  client_.run("look", {.timeout = 2s}, [&](tx& txn) { xid = txn.xid(); });
   std::atomic<bool> hangs{true};
   std::atomic<int> waiting{0};
   stock_store_.set_fault_hook([&](Step step, const std::string&) {
@@ -212,7 +212,12 @@ TEST_F(OneClient, RecoversDatabasesIndependently) {
 // A process that restarts right after a crash must not wait a full recovery interval.
 TEST_F(OneClient, RescansAtStartupForYoungBranches) {
   std::string xid;
-  client_.run("look", retrying, [&](tx& txn) { xid = txn.xid(); });
+  {
+    // No scan rolls back a transaction whose initiator is still connected.
+    client predecessor(options("predecessor"));
+    predecessor.run("look", retrying, [&](tx& txn) { xid = txn.xid(); });
+  }
+
   FakeStore orphan_store(FakeStore::Ages::actual);
   orphan_store.prepare(preparation{xid, "b", 1}.name(), {{"thing", 1'000}});
   client_options rare_recovery = options("seldom");

@@ -128,7 +128,7 @@ TEST_F(PlacementTest, StoppingOneClusterUnderLoadAffectsOnlyItsTransactions) {
   // A new process has never identified the stopped cluster, but recovers the branches of the others.
   client newcomer(options({2, 1, 0}));
   const FakeResource same_db(newcomer, "stock", stock);
-  const tx abandoned = newcomer.begin("abandoned", {.routing_key = key_for(newcomer, 1)});
+  const tx abandoned = newcomer.begin("abandoned", {.timeout = 1s, .routing_key = key_for(newcomer, 1)});
   stock.prepare(preparation{abandoned.xid(), "b", 1}.name(), {{"abandoned", 1}});
   EXPECT_TRUE(eventually([&] { return stock.prepared() == 1; }));
   await_scans(stock);

@@ -59,6 +59,77 @@ TEST_F(DeliveryAgent, RollbackOfASharedBranchStaysWithItsStatelessParticipant) {
   EXPECT_EQ(sequences(stateless), Sequences{1});
 }
 
+class DeliveryTwoAgents : public DeliveryAgent {
+ protected:
+  static constexpr std::uint64_t other = 3;
+
+  DeliveryTwoAgents() {
+    open_agent();
+    const OpenSessionRequest request{.process = "other", .resources = {{"stock", 1}}, .is_agent = true};
+    delivery->open(txn::SessionNumber(other), request, now);
+  }
+};
+
+TEST_F(DeliveryTwoAgents, SlowCommandGoesToTheOtherAgentOnce) {
+  enqueue(make_commit(1, /*voter=*/agent));
+  const Command first = commands(agent).at(0);
+
+  advance(options.hedge_after_ms);
+  EXPECT_EQ(sequences(other), Sequences{1});
+  advance(3 * options.hedge_after_ms);
+  EXPECT_EQ(progress(1).session.value(), other);
+  EXPECT_EQ(stock().failing, 0);
+
+  report(agent, success_report(first));
+  EXPECT_EQ(take().confirmed.size(), 1u);
+}
+
+TEST_F(DeliveryTwoAgents, FrozenAgentGetsOnlyOccasionalCommands) {
+  int delayed = 0;
+  for (std::uint32_t sequence = 1; sequence <= 100; ++sequence) {
+    enqueue(make_commit(sequence));
+    if (progress(sequence).session.value() == agent) {
+      ++delayed;
+      advance(options.hedge_after_ms);
+    }
+    report(other, success_report(commands(other).at(0)));
+    advance(50);
+  }
+  EXPECT_GE(delayed, 2) << "it must be able to recover";
+  EXPECT_LE(delayed, 4);
+}
+
+TEST_F(DeliveryAgent, StuckBranchesBlockOnlyNewPreparedBranches) {
+  open(service);
+  const auto fail_all = [&](const std::string& error) {
+    for (const Command& command : commands(service)) report(service, failure_report(command, error));
+  };
+  const auto is_blocked = [&](const char* branch) {
+    return delivery->is_blocked("stock", make_preparation(branch));
+  };
+  for (std::uint32_t sequence = 1; sequence <= options.max_stuck; ++sequence) {
+    enqueue(make_commit(sequence));
+    enqueue(make_tcc_commit(100 + sequence));
+  }
+
+  for (int attempt = 0; attempt < 6; ++attempt) {
+    fail_all("VOW-5223: the branch is lost");
+    advance(4'000);
+  }
+  EXPECT_FALSE(is_blocked("a"));
+
+  for (std::uint32_t sequence = 1; sequence <= options.max_stuck; ++sequence)
+    (void)delivery->retry(make_xid(sequence), now);
+  fail_all("VOW-5112: permission denied");
+  EXPECT_TRUE(is_blocked("a"));
+  EXPECT_FALSE(is_blocked("-a"));
+
+  // The block ends soon after the repair, although the backoffs have grown.
+  advance(1'100);
+  for (const Command& command : commands(service)) report(service, success_report(command));
+  EXPECT_FALSE(is_blocked("a"));
+}
+
 TEST_F(DeliveryAgent, WaitingTccCommandDoesNotBlockLaterOnes) {
   enqueue(make_tcc_commit(1));
   advance(10);

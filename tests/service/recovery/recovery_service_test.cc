@@ -240,7 +240,7 @@ TEST_F(ReconcileTest, ReportsFailingWritesUntilTheirProcessRecoversOrExits) {
   EXPECT_THAT(findings(), ::testing::IsEmpty());
 }
 
-TEST_F(ReconcileTest, ReportsWorkingTablesUntilTheirAgentNoLongerSeesThem) {
+TEST_F(ReconcileTest, ReportsWorkingTablesAndReadersOfTheBinaryLog) {
   report_binlog_tools("agent", "_orders_gho", "ghost@10.0.0.7");
   report_binlog_tools("agent without privileges", "");
   scan({});
@@ -248,11 +248,8 @@ TEST_F(ReconcileTest, ReportsWorkingTablesUntilTheirAgentNoLongerSeesThem) {
   EXPECT_EQ(findings().at(0).kind, "unsafe_schema_change");
   EXPECT_TRUE(findings().at(0).critical);
   EXPECT_EQ(metric_value("vow_unsafe_schema_change"), 1);
-
-  report_binlog_tools("agent", "", "ghost@10.0.0.7");
-  EXPECT_EQ(findings().at(0).kind, "unknown_binlog_reader");
-  EXPECT_FALSE(findings().at(0).critical);
-  EXPECT_EQ(metric_value("vow_unsafe_schema_change"), 0);
+  EXPECT_EQ(findings().at(1).kind, "unknown_binlog_reader");
+  EXPECT_FALSE(findings().at(1).critical);
   EXPECT_EQ(metric_value("vow_unknown_binlog_reader"), 1);
 }
 
@@ -260,17 +257,17 @@ TEST_F(ReconcileTest, KeepsTheWorkingTablesOfASilentAgentUntilItsSuccessorScans)
   report_binlog_tools("agent", "_orders_gho");
   node.advance(60'000);
   scan({});
-  EXPECT_EQ(findings().at(0).kind, "unsafe_schema_change");
+  EXPECT_THAT(findings().at(0).remedy, ::testing::HasSubstr("Do not cut over"));
 
   report_binlog_tools("successor", "");
-  EXPECT_THAT(findings(), ::testing::IsEmpty());
+  EXPECT_THAT(findings().at(0).remedy, ::testing::HasSubstr("If the tool has cut over"));
 }
 
-TEST_F(ReconcileTest, ForgetsTheWorkingTablesOfARemovedAgent) {
-  report_binlog_tools("agent", "_orders_gho");
+TEST_F(ReconcileTest, ForgetsTheReadersThatARemovedAgentHasSeen) {
+  report_binlog_tools("agent", "", "ghost@10.0.0.7");
   node.advance(ScanReports::sighting_retention_ms / 2);
   scan({});
-  EXPECT_EQ(findings().at(0).kind, "unsafe_schema_change");
+  EXPECT_EQ(findings().at(0).kind, "unknown_binlog_reader");
 
   node.advance(ScanReports::sighting_retention_ms / 2);
   EXPECT_THAT(findings(), ::testing::IsEmpty());
@@ -294,12 +291,7 @@ TEST_F(ReconcileTest, ReportsAReplacedBarrierTable) {
 
   report_health("second", "", 8);
   report_health("second", "", 8);
-  EXPECT_EQ(findings().at(0).kind, "barrier_table_changed");
-}
-
-TEST_F(ReconcileTest, ReportsAMissingTableIdWithoutAnEarlierOne) {
-  report_health("orders", "", -1);
-  EXPECT_EQ(findings().at(0).kind, "barrier_table_changed");
+  EXPECT_EQ(findings().at(0).kind, "database_mismatch");
 }
 
 TEST_F(ReconcileTest, DoesNotPromiseThatRetriesRepairALostBranch) {

@@ -9,7 +9,6 @@ using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
-using ::testing::IsSupersetOf;
 
 // The resource is "a", like the branch that vote() adds to it.
 class RememberedResourcesTest : public NodeCoordinatorTest {
@@ -310,29 +309,7 @@ TEST_F(RememberedResourcesTest, VoteNeedsAKnownTableIdAndConfirmsIt) {
   EXPECT_EQ(vote_as_stateless(begin(), 7), Verdict::accepted);
   EXPECT_TRUE(send_scan(agent_scan(7)).table_id_confirmed);
 
-  send_scan(service_scan());
-  EXPECT_FALSE(send_scan(agent_scan(7)).table_id_confirmed) << "this service sends no table ID";
-
-  send_scan(service_scan({}, 8));
-  EXPECT_THAT(finding_kinds(), ElementsAre("barrier_table_changed"));
-}
-
-TEST_F(RememberedResourcesTest, ServiceDoesNotInheritTheConfirmationOfItsPredecessor) {
-  node.advance(5'000);
-  send_scan(service_scan({}, 7));
-  serve();
-  EXPECT_FALSE(send_scan(agent_scan(7)).table_id_confirmed);
-  send_scan(service_scan({}, 7));
-  EXPECT_TRUE(send_scan(agent_scan(7)).table_id_confirmed);
-
-  ReconcileRequest failed = service_scan();
-  failed.scan.page = 0;
-  failed.scan.error = "permission denied";
-  send_scan(failed);
-  EXPECT_FALSE(send_scan(agent_scan(7)).table_id_confirmed);
-
-  EXPECT_EQ(vote_as_stateless(begin(), 7), Verdict::accepted);
-  EXPECT_TRUE(send_scan(agent_scan(7)).table_id_confirmed);
+  EXPECT_THAT(finding_kinds(), ElementsAre("database_mismatch")) << "of the first vote";
 }
 
 TEST_F(RememberedResourcesTest, ResourcesThatShareATableKeepEachOthersRows) {
@@ -380,7 +357,7 @@ TEST_F(RememberedResourcesTest, AgentOnAnotherDatabaseIsIgnored) {
   EXPECT_EQ(response.resolutions.at(0).action, wire::RecoveryAction::keep);
   EXPECT_EQ(vote(xid, "b"), Verdict::accepted) << "the scan must not abort the transaction";
   EXPECT_TRUE(is_abandoned());
-  EXPECT_THAT(findings(), Contains(HasSubstr("The agent agent/7 does not serve a")));
+  EXPECT_THAT(findings(), Contains(HasSubstr("agent/7 is connected to another database")));
 
   EXPECT_FALSE(send_scan(agent_scan(7)).wrong_database);
   EXPECT_FALSE(is_abandoned());
@@ -402,7 +379,7 @@ TEST_F(RememberedResourcesTest, TableIdOfAnAgentStaysUntilItIsRetired) {
 
   EXPECT_TRUE(send_scan(agent_scan(8)).wrong_database);
   EXPECT_THAT(finding_kinds(), ElementsAre("database_mismatch"));
-  node.advance(ScanReports::misplaced_agent_retention_ms);
+  node.advance(KnownDatabase::rejection_retention_ms);
   EXPECT_THAT(finding_kinds(), IsEmpty());
 
   EXPECT_EQ(retire("a"), "done");
@@ -455,29 +432,31 @@ TEST_F(RememberedResourcesTest, ServiceOverridesTheTableIdOfAnAgent) {
 
   node.restart_as_leader();
   EXPECT_FALSE(send_scan(agent_scan(8)).wrong_database);
-  send_scan(service_scan({}, 9));
-  EXPECT_THAT(finding_kinds(), ElementsAre("barrier_table_changed"));
-  EXPECT_TRUE(send_scan(agent_scan(8)).wrong_database);
+  EXPECT_TRUE(send_scan(agent_scan(7)).wrong_database);
 }
 
-TEST_F(RememberedResourcesTest, FindingsAboutAnotherDatabaseOutlastTheTerm) {
+TEST_F(RememberedResourcesTest, ScanOfAStrayServiceChangesNothingButTheFindings) {
   node.advance(5'000);
-  const txn::SessionNumber agent = serve_as_agent();
-  send_scan(service_scan({}, 7));
-  send_scan(service_scan({}, 8));
-  send_scan(agent_scan(8));
-  EXPECT_EQ(vote_as_stateless(begin(), 7), Verdict::rolled_back);
-  close_session(agent);
+  serve_as_agent();
+  send_scan(agent_scan(7));
+  ASSERT_EQ(vote_as_stateless(begin(), 7), Verdict::accepted);
+
+  const txn::Xid committed = begin_with_votes();
+  commit(committed);
+  node.turn();
+  wire::FoundBranch own = found_branch(committed, "a");
+  own.age_ms = 4'000;
+
+  const wire::ReconcileResponse response = send_scan(service_scan({own}, 8));
+  EXPECT_EQ(response.resolutions.at(0).action, wire::RecoveryAction::commit);
+  EXPECT_TRUE(response.keep_rows);
+  EXPECT_EQ(vote_as_stateless(begin(), 7), Verdict::accepted);
+  EXPECT_TRUE(send_scan(agent_scan(7)).table_id_confirmed);
+
   node.advance(2'000);
-
   node.restart_as_leader();
-  EXPECT_THAT(finding_kinds(), IsSupersetOf({"barrier_table_changed", "database_mismatch"}));
-  EXPECT_THAT(findings(), Contains(HasSubstr("before the last leader change")));
-
-  // Their end is replicated too.
-  node.advance(ScanReports::table_change_retention_ms + 2'000);
-  node.restart_as_leader();
-  EXPECT_THAT(finding_kinds(), IsEmpty());
+  node.advance(3'600'000);
+  EXPECT_THAT(findings(), Contains(HasSubstr("have worked in a database that the cluster does not know")));
 }
 
 TEST_F(RememberedResourcesTest, ServiceThatLacksTheTableIdRejectsTheAgent) {
@@ -488,7 +467,7 @@ TEST_F(RememberedResourcesTest, ServiceThatLacksTheTableIdRejectsTheAgent) {
   send_scan(service_scan({}, -1));
   EXPECT_TRUE(send_scan(agent_scan(7)).wrong_database);
   EXPECT_THAT(finding_kinds(), ElementsAre("database_mismatch"));
-  EXPECT_THAT(findings(), Contains(HasSubstr("which service has reported")));
+  EXPECT_THAT(findings(), Contains(HasSubstr("another database than the one that")));
 
   // The agent has moved to the service's database, and has created the ID there.
   send_scan(service_scan({}, 8));

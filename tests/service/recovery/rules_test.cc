@@ -18,6 +18,7 @@ class RecoveryRules : public ::testing::Test, protected RecoveryState {
     return response;
   }
   bool has_sagas(const txn::Xid&) const override { return saga_runs; }
+  bool has_live_initiator(const txn::Xid&) const override { return initiator_lives; }
   std::uint64_t clock_ms() const override { return now_ms; }
 
   Ruling prepared(std::int64_t age_ms, const char* branch = "a",
@@ -43,6 +44,7 @@ class RecoveryRules : public ::testing::Test, protected RecoveryState {
   std::uint64_t now_ms = xid.begin_ms;
   std::string error;
   bool saga_runs = false;
+  bool initiator_lives = false;
   bool may_abort = false;
 };
 
@@ -138,6 +140,29 @@ TEST_F(RecoveryRules, KeepsRowsWhileASagaMayRun) {
     EXPECT_EQ(finished_rows(), Action::keep) << name(unsure.verdict);
   }
   EXPECT_FALSE(may_abort);
+}
+
+TEST_F(RecoveryRules, LiveInitiatorMayPrepareSlowlyUntilItsDeadline) {
+  initiator_lives = true;
+  (void)prepared(5'000);
+  EXPECT_FALSE(may_abort);
+
+  now_ms = xid.deadline_ms();
+  (void)prepared(5'000);
+  EXPECT_TRUE(may_abort);
+}
+
+TEST_F(RecoveryRules, OldBranchWithAForgedXidIsStuck) {
+  response = {txn::Verdict::invalid, txn::Reason::begin_time_in_future};
+  EXPECT_EQ(prepared(5'000).action, Action::keep);
+  EXPECT_EQ(prepared(10'000).action, Action::needs_operator);
+
+  response = {txn::Verdict::not_leader};
+  EXPECT_TRUE(prepared(10'000).stuck);
+
+  response = {txn::Verdict::wrong_cluster};
+  EXPECT_FALSE(prepared(119'000).stuck);
+  EXPECT_EQ(prepared(120'000).action, Action::needs_operator);
 }
 
 }  // namespace

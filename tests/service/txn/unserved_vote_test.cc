@@ -238,6 +238,22 @@ TEST_F(UnservedHistoryAfterUpgradeTest, StoresItsOwnReason) {
   EXPECT_THAT(history.reasons, ::testing::ElementsAre(txn::Reason::resource_unserved));
 }
 
+TEST_F(UnservedVoteTest, ResourceWithManyStuckBranchesTakesNoNewOne) {
+  node.advance(reconnect_ms);
+  const txn::SessionNumber session = open_session({{"a"}});
+  for (int n = 0; n < 20; ++n) commit(begin_with_votes());
+  for (int attempt = 0; attempt < 3; ++attempt) {
+    node.advance(500);
+    for (const Command& command : poll(session).commands)
+      coordinator().sessions().report(session,
+                                      {command.xid, command.key, command.action, false, "denied", false});
+  }
+
+  const txn::Xid xid = begin();
+  EXPECT_EQ(vote(xid, "b"), Verdict::accepted);
+  EXPECT_EQ(vote(xid, "a"), Verdict::rolled_back);
+}
+
 TEST_F(UnservedVoteTest, VoteNeedsTheTableIdOfTheAgent) {
   node.advance(reconnect_ms);
   ReconcileRequest request;
@@ -257,7 +273,9 @@ TEST_F(UnservedVoteTest, VoteNeedsTheTableIdOfTheAgent) {
   EXPECT_EQ(vote_in(8), unserved(0));
 
   node.advance(1'000);
-  EXPECT_THAT(findings(), ::testing::Contains(::testing::HasSubstr("in another database than the agent's")));
+  EXPECT_THAT(
+      findings(),
+      ::testing::Contains(::testing::HasSubstr("A stateless participant is connected to another database")));
 }
 
 }  // namespace

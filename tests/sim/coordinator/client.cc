@@ -103,6 +103,9 @@ template void Client::send_request(NodeId, Time, Request<Result<wire::Lease, Err
 template void Client::send_request(
     NodeId, Time, Request<Result<wire::AcquireLockResponse, Error>>,
     std::function<void(std::optional<Result<wire::AcquireLockResponse, Error>>)>);
+template void Client::send_request(
+    NodeId, Time, Request<Result<wire::CheckDatabaseResponse, Error>>,
+    std::function<void(std::optional<Result<wire::CheckDatabaseResponse, Error>>)>);
 template void Client::send_request(NodeId, Time, Request<Result<wire::Empty, Error>>,
                                    std::function<void(std::optional<Result<wire::Empty, Error>>)>);
 template void Client::send_request(NodeId, Time, Request<Result<wire::BeginResponse, Error>>,

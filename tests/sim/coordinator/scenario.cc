@@ -126,6 +126,7 @@ void CoordinatorScenario::start(const Context& context) {
     if (registered_) registered_->restored(state);
     if (holds_) holds_->checker().restored();
     if (placement_) placement_->restored(state.machine());
+    if (identity_) identity_->stop();
   });
   restorer_->start();
   nemesis_ = std::make_unique<ClientNemesis>(context, std::move(victims), random.fork());
@@ -139,6 +140,7 @@ void CoordinatorScenario::start(const Context& context) {
     outages_.emplace(world_, context.cluster, registry_.participants, random.fork());
     outages_->start();
   }
+  if (world_.options.has_identity_workload) identity_.emplace(env, options_.timeouts, random.fork());
 }
 
 void CoordinatorScenario::add_participants(const Client::Environment& env, Random& random) {
@@ -206,6 +208,7 @@ void CoordinatorScenario::settle() {
   if (membership_) membership_->settle();
   if (placement_) placement_->settle();
   if (outages_) outages_->settle();
+  if (identity_) identity_->stop();
   nemesis_->heal_all();
 }
 

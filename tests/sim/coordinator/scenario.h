@@ -9,6 +9,7 @@
 
 #include "tests/sim/coordinator/abandonment_checker.h"
 #include "tests/sim/coordinator/access_checker.h"
+#include "tests/sim/coordinator/identity_workload.h"
 #include "tests/sim/coordinator/lock_client.h"
 #include "tests/sim/coordinator/membership_operator.h"
 #include "tests/sim/coordinator/nemesis.h"
@@ -83,6 +84,7 @@ class CoordinatorScenario final : public Scenario {
   std::optional<MembershipOperator> membership_;  // set if the run declares its members
   std::optional<PlacementOperator> placement_;
   std::optional<ServiceOutages> outages_;
+  std::optional<IdentityWorkload> identity_;
   NodeId next_process_;
   std::optional<Time> skipped_at_;  // when time last skipped past all deadlines to trigger compaction
   std::optional<std::pair<Time, Index>> idle_since_;

@@ -49,7 +49,8 @@ TEST(RecordFormat, WritesEachXidOfAListOnce) {
 }
 
 TEST(RecordFormat, RememberedResourcesAreStable) {
-  const RememberedResource resource{.name = "db", .principal = "p", .table_id = 7, .is_active = true};
+  const RememberedResource resource{
+      .name = "db", .principal = "p", .is_active = true, .database = {.table_id = 7}};
   const std::string fields = "\x18\2db\x18\1p\x16\x0e\x11\0"s;
   EXPECT_EQ(encode(resource), "\x27" + fields);
   EXPECT_EQ(encode(ForgetResource{"db"}), "\x28\x18\2db\0"s);
@@ -70,7 +71,7 @@ TEST(RecordFormat, RememberedResourcesAreBounded) {
     ASSERT_EQ(machine.apply({}, RememberedResource{.name = std::to_string(i)}), Effect::applied);
 
   EXPECT_EQ(machine.apply({}, RememberedResource{.name = "new"}), Effect::ignored);
-  EXPECT_EQ(machine.apply({}, RememberedResource{.name = "0", .table_id = 7}), Effect::applied);
+  EXPECT_EQ(machine.apply({}, RememberedResource{.name = "0", .is_active = true}), Effect::applied);
 }
 
 // Round trips cannot detect two fields that are swapped in both directions. If this test fails, either stored

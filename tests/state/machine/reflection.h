@@ -44,8 +44,9 @@ VOW_REFLECT(txn::ForceOutcome, timestamp_ms, xid, committed, preparations, opera
 VOW_REFLECT(FinishRecovery, timestamp_ms)
 VOW_REFLECT(RestoreInfo, restored_ms, backup_ms, operator_name, reason, is_recovering, resources)
 VOW_REFLECT(RecordBackup, timestamp_ms)
-VOW_REFLECT(RememberedResource, name, principal, table_id, is_active, is_pinned, has_unidentified_service,
-            is_confirmed, has_table_change, has_misplaced_vote)
+VOW_REFLECT(DatabaseRecord, table_id, is_pinned, has_service, is_confirmed, has_misplaced_work, position,
+            is_restored, restored_position, lost_after_ms, lost_before_ms)
+VOW_REFLECT(RememberedResource, name, principal, is_active, database, has_table_change, working_tables)
 VOW_REFLECT(ForgetResource, name)
 VOW_REFLECT(txn::TimeReset, term, time_ms, previous_horizon_ms)
 VOW_REFLECT(txn::Decisions::Header, cluster_id, incarnations, grace_period_ms, horizon_ms, time_ms,

@@ -27,6 +27,7 @@
 #                     and the database failovers: crash, switchover, silent, frozen, read_only, renamed, double_failover,
 #                     cancelled_waits, killed_waits, crashed_waits;
 #                     for bank and languages only: service_down (for 30 s), and with --agents: agent_kill, agent_pause;
+#                     for bank with --agents only: stray_agent, stray_service;
 #                     with --partitions: leader_partition, isolation, one_way_partition, partial_partition;
 #                     for disaster only: data_loss, total_loss (without a backup)
 #   --sdks LIST       cpp, python, go

@@ -18,9 +18,10 @@ namespace {
 constexpr std::size_t max_listed_names = 4;
 
 // The suffixes _new, _old and _del are omitted. pt-online-schema-change, which is safe, also uses the first two,
-// and gh-ost leaves the third behind when it has finished.
+// and gh-ost leaves the third behind when it has finished. Views with these names are the guards of `vow doctor`.
 constexpr const char* working_tables_query =
-    "SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND ("
+    "SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() "
+    "AND table_type <> 'VIEW' AND ("
     "table_name LIKE '!_%!_gho' ESCAPE '!' OR table_name LIKE '!_%!_ghc' ESCAPE '!' OR "
     "table_name LIKE '!_%!_chkpnt' ESCAPE '!' OR table_name = '_spirit_checkpoint') LIMIT 1000";
 

@@ -27,6 +27,13 @@ class Server final : public database {
 
   void attach(const std::string& resource, const std::function<void()>& on_failover) override {
     records_.set_resource(resource);
+    connections_.check_new_sessions([this](Session& conn) {
+      records_.check_connection([&](const std::string& sql) {
+        sql::query_result result = conn.run(sql);
+        conn.run("ROLLBACK");  // A session for work has no autocommit.
+        return result;
+      });
+    });
     connections_.follow_primary(on_failover);
   }
   void detach() override { connections_.stop_following(); }

@@ -90,6 +90,15 @@ bool RecordStore::is_locked(const sql::TableSchema& schema) {
   return !server_.read(fmt::format("looking up the locks of {}", schema.name), query).rows.empty();
 }
 
+void RecordStore::read_role(identity& found) {
+  const sql::query_result role = server_.read(
+      "reading the role", "select rolname, rolsuper from pg_catalog.pg_roles where rolname = current_user");
+
+  const auto& row = role.rows.at(0);
+  found.role = sql::text(row.at(0));
+  found.is_superuser = sql::is_true(row.at(1));
+}
+
 void RecordStore::create_table() {
   create(sql::branch_schema);
   detect_table();
@@ -163,15 +172,28 @@ void RecordStore::transact(const preparation& id, const transaction& work) {
 }
 
 void RecordStore::with_table(const std::string& operation, const TableUse& use) {
-  // Behind a pooler, another client may have left a search_path that hides the table. Temporary tables come
-  // first unless pg_temp is listed.
+  use_table(operation, use, /*is_replicated=*/false);
+}
+
+void RecordStore::with_replicated_table(const std::string& operation, const TableUse& use) {
+  use_table(operation, use, /*is_replicated=*/true);
+}
+
+// Behind a pooler, another client may have left a search_path that hides the table. Temporary tables come
+// first unless pg_temp is listed.
+std::string RecordStore::search_path_sql() const {
   const std::string name = branch_table();
-  const std::string path =
-      name.empty() ? "" : "set local search_path = " + name.substr(0, name.rfind('.')) + ", pg_temp; ";
+  return name.empty() ? "" : "set local search_path = " + name.substr(0, name.rfind('.')) + ", pg_temp; ";
+}
+
+void RecordStore::use_table(const std::string& operation, const TableUse& use, bool is_replicated) {
+  const std::string path = search_path_sql();
 
   server_.with_session(operation, [&](Session& conn) {
     try {
-      use([&](const std::string& sql) { return conn.run(path + sql); });
+      use([&](const std::string& sql) {
+        return is_replicated ? conn.run_replicated(conn.durable_sql() + path + sql) : conn.run(path + sql);
+      });
     } catch (const sql::failure& cause) {
       if (cause.info().sqlstate != "42P01") throw;  // undefined_table
     }

@@ -25,6 +25,7 @@ class RecordStore final : public sql::Store {
 
   std::string create(const sql::TableSchema& schema) override;
   [[nodiscard]] bool is_locked(const sql::TableSchema& schema) override;
+  void read_role(identity& found) override;
   void create_table() override;
   void detect_table() override;
   [[nodiscard]] bool table_exists() const override { return !branch_table().empty(); }
@@ -33,9 +34,13 @@ class RecordStore final : public sql::Store {
   // Returns the schema-qualified name, since the application may change search_path. Returns an empty string
   // if the table is missing or inaccessible.
   [[nodiscard]] std::string branch_table() const;
+  // Returns a statement after which the unqualified name refers to that table, for the rest of the request.
+  [[nodiscard]] std::string search_path_sql() const;
 
  private:
   void with_table(const std::string& operation, const TableUse& use) override;
+  void with_replicated_table(const std::string& operation, const TableUse& use) override;
+  void use_table(const std::string& operation, const TableUse& use, bool is_replicated);
   void if_table_exists(const sql::TableSchema& schema, const NamedTableUse& use) override;
 
   Server& server_;

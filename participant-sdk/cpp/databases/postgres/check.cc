@@ -200,6 +200,64 @@ void check_automatic_rollback(sql::connection& conn, std::vector<finding>& findi
                       "set it to 0 in the server parameters of Azure Database for PostgreSQL"});
 }
 
+// A role that can write Vow's tables can forge messages and outcomes. Supabase's API runs the requests of any visitor as
+// `anon` or `authenticated`, and by default grants both roles every new table of the schema `public`.
+void check_public_grants(sql::connection& conn, std::vector<finding>& findings) {
+  std::string names;
+  for (const sql::TableSchema* schema : sql::table_schemas) names += fmt::format(" {}", schema->name);
+
+  const std::string query = R"(
+      select string_agg(distinct grantee, ', ' order by grantee), string_agg(distinct own, ', ' order by own)
+        from unnest(string_to_array(ltrim('{}'), ' ')) own,
+             (select 'public' union all
+              select rolname::text from pg_catalog.pg_roles where rolname in ('anon', 'authenticated')) r (grantee)
+       where has_table_privilege(grantee::name, to_regclass(own)::oid, 'delete, truncate')
+          or has_any_column_privilege(grantee::name, to_regclass(own)::oid, 'insert, update'))";
+  const auto row = conn.run(sql::substitute(query, names)).rows.at(0);
+  const std::string roles = sql::text(row.at(0));
+  const std::string tables = sql::text(row.at(1));
+  if (roles.empty()) return;
+
+  findings.push_back(
+      {severity::warning, codes::postgresql_misconfigured,
+       fmt::format("messages and outcomes can be forged, because {} may write {}", roles, tables),
+       fmt::format("give the roles of the service and the agent grants of their own, and run: revoke all on "
+                   "{} from {}",
+                   tables, roles)});
+}
+
+// Logical replication sends a branch only after its commit, so a switch to the subscriber loses the prepared ones. A
+// publication of other tables, such as the outbox alone, cannot serve for a switch.
+void check_logical_replication(sql::connection& conn, std::vector<finding>& findings) {
+  // The view pg_publication_tables is simpler, but waits for the locks of all published tables.
+  const auto has_schema_publications =
+      conn.run("select to_regclass('pg_catalog.pg_publication_namespace') is not null");
+  const char* const by_schema = sql::is_true(has_schema_publications.rows.at(0).at(0))
+                                    ? "or p.oid in (select pnpubid from pg_catalog.pg_publication_namespace "
+                                      "where pnnspid = t.relnamespace)"
+                                    : "";
+
+  const std::string query = R"(
+      with t as (select oid, relnamespace from pg_catalog.pg_class
+                  where oid in (to_regclass('vow_xa')::oid, to_regclass('vow_branch')::oid))
+      select string_agg(name, ', ' order by name) from (
+        select 'publication ' || pubname from pg_catalog.pg_publication p, t
+         where puballtables or p.oid in (select prpubid from pg_catalog.pg_publication_rel where prrelid = t.oid) {}
+        union
+        select 'subscription ' || subname from pg_catalog.pg_subscription s, pg_catalog.pg_subscription_rel, t
+         where srsubid = s.oid and srrelid = t.oid) found (name))";
+  const std::string names = sql::text(conn.run(sql::substitute(query, by_schema)).rows.at(0).at(0));
+  if (names.empty()) return;
+
+  findings.push_back(
+      {severity::warning, codes::replication_can_lose_writes,
+       "logical replication covers Vow's tables, and a blue/green switch would lose the prepared branches: " +
+           names,
+       "finish all branches before a switch, as in docs/operate/runbooks/replace-a-database.md; or, for "
+       "change "
+       "data capture, publish neither vow_xa nor vow_branch"});
+}
+
 void check_own_table(sql::connection& conn, const sql::TableSchema& schema, std::vector<finding>& findings) {
   sdk::TableInfo table;
   table.schema = &schema;
@@ -303,6 +361,8 @@ std::vector<finding> diagnose(const sql::connect_function& connect, const option
     conn->run("set session authorization default; reset role");
     check_automatic_rollback(*conn, found);
     check_owners(*conn, found);
+    check_public_grants(*conn, found);
+    check_logical_replication(*conn, found);
     for (const sql::TableSchema* schema : sql::table_schemas) check_own_table(*conn, *schema, found);
 
     const std::string tables = R"(

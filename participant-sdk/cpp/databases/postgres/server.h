@@ -28,6 +28,10 @@ class Server final : public database {
 
   void attach(const std::string& resource, const std::function<void()>& on_failover) override {
     records_.set_resource(resource);
+    connections_.check_new_sessions([this](Session& conn) {
+      records_.check_connection(
+          [&](const std::string& sql) { return conn.run(records_.search_path_sql() + sql); });
+    });
     connections_.follow_primary(on_failover);
   }
   void detach() override { connections_.stop_following(); }

@@ -170,6 +170,54 @@ std::int64_t Store::table_id() {
   return id;
 }
 
+record::store::identity read_identity(const RunFunction& run, std::string_view resource_literal,
+                                      std::uint32_t cluster_id) {
+  const query_result found = run(fmt::format(
+      "select coalesce((select nonce from vow_branch where xid = '{0}' and branch = 'id'), -1), "
+      "coalesce((select deadline from vow_branch where xid = '{0}' and kind = 'position' and action = {1} "
+      "and nonce = {2}), 0) limit 1",
+      txn::to_string(txn::Xid()), resource_literal, cluster_id));
+
+  const auto& row = found.rows.at(0);
+  return {.table_id = number(row.at(0)), .position = number(row.at(1))};
+}
+
+record::store::identity Store::identify(std::uint32_t cluster_id) {
+  // A statement such as VACUUM FULL may be waiting for the prepared branches that this process must finish.
+  if (is_locked(branch_schema)) throw std::runtime_error("the table vow_branch is locked");
+
+  identity found{.table_id = -1};
+  try {
+    with_table("reading the ID of vow_branch", [&](const RunFunction& run) {
+      found = read_identity(run, substitute(dialect_.text, to_hex(resource_)), cluster_id);
+    });
+  } catch (const error& cause) {
+    if (cause.retryable()) throw;
+    found = {};  // A service without actions needs no privilege on the table.
+  }
+
+  read_role(found);
+  return found;
+}
+
+void Store::check_connection(const RunFunction& run) {
+  constexpr int mysql_no_such_table = 1146;
+  if (!connection_check_) return;
+
+  connection_check_([&](std::uint32_t cluster_id) -> identity {
+    if (is_locked(branch_schema)) return {};
+
+    try {
+      return read_identity(run, substitute(dialect_.text, to_hex(resource_)), cluster_id);
+    } catch (const failure& cause) {
+      const bool is_table_missing =
+          cause.info().sqlstate == "42P01" || cause.info().code == mysql_no_such_table;
+      if (!is_table_missing) throw;
+      return {.table_id = -1};
+    }
+  });
+}
+
 std::string Store::holder_key(const std::string& candidate) {
   std::string key;
   const auto read_key = [&] {

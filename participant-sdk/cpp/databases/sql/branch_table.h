@@ -62,6 +62,10 @@ class RecordRows final : public record::rows {
 // Returns the SQL values of the primary key of a branch's marker.
 [[nodiscard]] std::string marker_key(const std::string& resource, const preparation& id);
 
+// Returns the table ID and the position of a resource in a cluster. Throws if vow_branch is missing.
+[[nodiscard]] record::store::identity read_identity(const RunFunction& run, std::string_view resource_literal,
+                                                    std::uint32_t cluster_id);
+
 class Store : public record::store {
  public:
   Store(const Dialect& syntax, std::chrono::milliseconds retention)
@@ -74,6 +78,15 @@ class Store : public record::store {
                                                        const finished_query& query) const;
   void create_table_id(std::uint64_t id) final;
   [[nodiscard]] std::int64_t table_id() final;
+  [[nodiscard]] bool has_identity() const final { return has_standbys(); }
+  [[nodiscard]] identity identify(std::uint32_t cluster_id) final;
+  void on_new_connection(const std::function<void(const identity_reader&)>& check) final {
+    connection_check_ = check;
+  }
+  // Passes a new connection to that function. `run` must leave no transaction open.
+  void check_connection(const RunFunction& run);
+  // Sets the role of `found`, on a server that distinguishes roles.
+  virtual void read_role(identity& /*found*/) {}
   [[nodiscard]] std::string holder_key(const std::string& candidate) override;
   [[nodiscard]] bool has_committed_branch(const std::string& xid) final;
   // Examines up to 10,000 rows in the order of the primary key, in which the rows of a cluster are adjacent.
@@ -110,6 +123,10 @@ class Store : public record::store {
   // with_table() calls `use` outside a transaction, possibly more than once. A missing table is a no-op.
   using TableUse = std::function<void(const RunFunction& run)>;
   virtual void with_table(const std::string& operation, const TableUse& use) = 0;
+  // Same as with_table(), but each statement succeeds only once the synchronous standbys have its changes.
+  virtual void with_replicated_table(const std::string& operation, const TableUse& use) {
+    with_table(operation, use);
+  }
   // Same as with_table(), for a table that any process may create at any time. `use` also receives its
   // qualified name.
   using NamedTableUse = std::function<void(const RunFunction& run, const std::string& name)>;
@@ -145,6 +162,7 @@ class Store : public record::store {
   const Dialect& dialect_;
   const std::chrono::milliseconds retention_;
   std::string resource_;
+  std::function<void(const identity_reader&)> connection_check_;
   ProbeScope probe_scope_;   // may be null
   std::mutex tables_mutex_;  // guards tables_
   std::map<std::string_view, std::string> tables_;

@@ -108,6 +108,7 @@ class Connections {
       auto conn = is_borrowed(role) ? connect() : watchdog_.connect(connect);
       auto session = std::make_unique<Session>(std::move(conn), watchdog_, role, options_);
       if (must_be_writable && !session->was_writable()) throw std::runtime_error("the server is read-only");
+      if (role == Role::work && !is_borrowed(role) && check_) check_(*session);
       return session;
     } catch (const std::exception& cause) {
       if (role == Role::work) {
@@ -143,6 +144,9 @@ class Connections {
                              "connect both functions to the same database");
     }
   }
+
+  // Sets a function that receives each new session for work, and throws to reject it. Must precede all concurrent use.
+  void check_new_sessions(std::function<void(Session&)> check) { check_ = std::move(check); }
 
   // Starts the monitor, and accepts only a writable server from now on. An operator's read-only tools do not
   // call it.
@@ -218,6 +222,7 @@ class Connections {
 
   const Options& options_;
   const connect_function connect_;
+  std::function<void(Session&)> check_;
   Watchdog watchdog_;
   std::atomic<bool> is_following_{false};
   Pool<Session> work_;

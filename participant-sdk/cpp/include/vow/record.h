@@ -113,6 +113,21 @@ class VOW_EXPORT store {
   virtual void create_table_id(std::uint64_t /*id*/) {}
   /// Returns that ID, -1 if its row is missing, or 0 if the store does not support it.
   [[nodiscard]] virtual std::int64_t table_id() { return 0; }
+  /// The values by which a cluster recognizes the database of a resource.
+  struct identity {
+    std::int64_t table_id = 0;  ///< As for table_id().
+    std::int64_t position = 0;  ///< The latest one that an agent has stored for the resource.
+    std::string role{};         ///< That prepares and finishes branches, if the database distinguishes roles.
+    bool is_superuser = false;
+  };
+  /// Returns whether the store supports identify().
+  [[nodiscard]] virtual bool has_identity() const { return false; }
+  /// Reads the identity for a cluster. Throws instead of waiting for a lock on the table.
+  [[nodiscard]] virtual identity identify(std::uint32_t /*cluster_id*/) { return {}; }
+  /// Same as identify(), on one particular connection, and without the role.
+  using identity_reader = std::function<identity(std::uint32_t cluster_id)>;
+  /// Sets a function that receives each new connection for work, and throws to reject it. Precedes all concurrent use.
+  virtual void on_new_connection(const std::function<void(const identity_reader&)>& /*check*/) {}
   /// Returns the secret with which the instances of a service sign their addresses, or an empty string if the store does
   /// not support it. If there is none yet, stores `candidate`, which has 64 hexadecimal digits, in a permanent row.
   [[nodiscard]] virtual std::string holder_key(const std::string& /*candidate*/) { return {}; }

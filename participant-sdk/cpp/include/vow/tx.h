@@ -53,6 +53,14 @@ class VOW_EXPORT tx {
   /// const auto time_left = tx.deadline() - std::chrono::steady_clock::now();
   /// @endcode
   [[nodiscard]] std::chrono::steady_clock::time_point deadline() const;
+  /// Returns whether the transaction has committed and all of its branches have finished, so that every read sees its
+  /// changes. A commit waits for that until run_options::completion_timeout, and then logs a warning and returns anyway.
+  /// Only the initiator knows it.
+  ///
+  /// @code
+  /// tx.after_commit([&] { std::cout << (tx.visible() ? "done" : "processing"); });
+  /// @endcode
+  [[nodiscard]] bool visible() const;
 
   /// Registers a callback that runs when the commit begins, before any branch is prepared. It may use
   /// databases, and may throw to roll back. Capture the tx by reference, because a copy would create a

@@ -74,6 +74,11 @@ std::vector<Enlisted*> Branches::prepare() {
     if (enlisted.shared) return;
     context_.check_deadline(enlisted.resource, "be prepared");
 
+    // The command that prepares a shared branch has the same check.
+    if (enlisted.mode == access_mode::read_write) {
+      if (const auto pin = core.resources().pin(enlisted.resource)) pin->role.require_database(context_.xid);
+    }
+
     core.before(step::prepare, enlisted.resource);
     TraceSpan preparing = context_.span.child("vow.prepare", context_.xid, enlisted.resource);
     enlisted.held = core.phase_two().prepare(enlisted.resource, enlisted.id, enlisted.work);
@@ -99,6 +104,7 @@ void Branches::finish(bool committed) {
                         fmt::format("cannot finish branch {} of {}, will retry: {}", enlisted.resource,
                                     context_.xid, without_retry_advice(failure)));
       context_.core.phase_two().release(*enlisted.held);
+      has_unfinished_ = true;
       if (enlisted.id.is_barrier()) has_unfinished_action_ = true;
     }
     enlisted.held.reset();

@@ -10,6 +10,7 @@
 // until it is finished, so a branch that is released or fails to finish is never forgotten.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
@@ -65,6 +66,8 @@ class Branches {
   [[nodiscard]] std::exception_ptr escaped_work() const { return escaped_work_; }
   // Returns whether an action has failed to finish here, and was left to the coordinator.
   [[nodiscard]] bool has_unfinished_action() const { return has_unfinished_action_; }
+  // Returns whether finish() has left a branch to a later retry.
+  [[nodiscard]] bool has_unfinished() const { return has_unfinished_; }
 
  private:
   void for_each(const std::function<void(Enlisted&)>& task);
@@ -77,6 +80,7 @@ class Branches {
   std::vector<Enlisted> all_;
   std::uint32_t barrier_branches_ = 0;  // including those that failed to begin
   bool has_unfinished_action_ = false;  // needs no guard, because barrier branches finish sequentially
+  std::atomic<bool> has_unfinished_ = false;
   std::exception_ptr
       escaped_work_;  // guarded by the gate's mutex during roll_back(), whose branches run in parallel
 };

@@ -114,7 +114,7 @@ Requests::Decision Requests::commit(wire::CommitRequest request, const std::vect
   return {.response = std::move(response), .has_waited = request.wait_finished_ms > 0};
 }
 
-void Requests::await_commit(const wire::CommitRequest& decided) const {
+bool Requests::await_commit(const wire::CommitRequest& decided) const {
   const Instant until = context_.now() + context_.options.completion_timeout;
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     const std::chrono::milliseconds wait = wait_time(until);
@@ -123,7 +123,9 @@ void Requests::await_commit(const wire::CommitRequest& decided) const {
     connection.client().commit(waiting, timeout + wait, done);
   };
 
-  (void)context_.session->request_unless_stopped(call, until, context_.options.stop);
+  const LeaderResponse response =
+      context_.session->request_unless_stopped(call, until, context_.options.stop);
+  return has_verdict(response, wire::Verdict::committed) && response->unfinished == 0;
 }
 
 std::chrono::milliseconds Requests::wait_time(Instant until) const {

@@ -37,8 +37,8 @@ class Requests {
   // Requests the commit, together with the votes of `voters`.
   [[nodiscard]] Decision commit(wire::CommitRequest request, const std::vector<Enlisted*>& voters) const;
   // Waits for the remote branches of a committed transaction, so that the caller can read its own writes. A failure
-  // does not affect the commit.
-  void await_commit(const wire::CommitRequest& decided) const;
+  // does not affect the commit. Returns true if all branches have finished.
+  [[nodiscard]] bool await_commit(const wire::CommitRequest& decided) const;
 
   // Requests a rollback. Returns whether the coordinator has confirmed it.
   [[nodiscard]] bool roll_back();

@@ -28,6 +28,7 @@ struct TransactionContext {
   std::shared_ptr<RetryState> attempts{};  // null unless client::run() has begun the transaction
   std::string rollback_reason{};           // for the coordinator's history
   TraceSpan span{};
+  bool is_visible = false;  // the transaction has committed, and all of its branches have finished
 
   [[nodiscard]] Instant now() const { return core.clock().now(); }
   // Throws if the deadline has passed. `operation` completes "the branch cannot ...".
