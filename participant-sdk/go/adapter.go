@@ -36,6 +36,8 @@ func NewResource(c *Client, name string, source adapter.Pools, options DBOptions
 	})
 	r := &Resource{process: c.process, name: name, options: options, dsnError: source.DSNError, db: db}
 	r.escapedName = wire.EscapeName(name)
+	r.checker = recovery.NewChecker(db, c.cluster, c.config.Process)
+	db.CheckConnection = r.checker.CheckConnection
 
 	if err := r.start(c); err != nil {
 		c.log.Error("the database cannot take part in transactions", "resource", name, "error", err)
@@ -81,6 +83,7 @@ func (r *Resource) serve() {
 	}
 	recovery.Run(r.db, p.cluster, recovery.Options{
 		Process:   p.config.Process,
+		Checker:   r.checker,
 		Interval:  p.config.RecoveryInterval,
 		MinAge:    p.config.RecoveryAge,
 		Retention: r.options.Retention,
@@ -97,5 +100,12 @@ func (r *Resource) finishListed(ctx context.Context, id wire.BranchID, action wi
 	}
 
 	b := &branch{BranchID: id, resource: r, isFromListing: true}
+
+	// A rejected database may have only a copy of a branch that is still prepared in the original. So neither report
+	// the result, nor remember it for a later command.
+	if r.checker.Rejection() != nil && !id.IsBarrier() {
+		defer b.release(unfinished)
+		return true, r.db.FinishPrepared(ctx, id, action == wire.Commit, b.isFromListing)
+	}
 	return true, b.finishAndReport(ctx, action, session.NoDelay)
 }

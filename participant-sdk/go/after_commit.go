@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"vow.invalid/vow/adapter"
 	"vow.invalid/vow/internal/database"
 	"vow.invalid/vow/internal/errs"
 )
@@ -57,6 +58,19 @@ func AfterCommit(ctx context.Context, fn func(context.Context) error) error {
 	return errs.TransactionRequired.With(what)
 }
 
+type committedKey struct{}
+
+// Visible reports whether a transaction has committed, and all its branches are known to have finished. If not, a read
+// may still miss its changes. Pass the context of a callback of [AfterCommit], or after [Client.Run] has returned, the
+// context that its function received. Only the process that began the transaction gets true.
+func Visible(ctx context.Context) bool {
+	t, ok := ctx.Value(adapter.ContextKey).(*transaction) // transactionOf can hide a committed one
+	if !ok {
+		t, ok = ctx.Value(committedKey{}).(*transaction)
+	}
+	return ok && t.outcome.isVisible.Load()
+}
+
 // owners returns each Tx of the transaction that has uncommitted writes.
 func (t *transaction) owners(ctx context.Context) (owners []*database.Tx) {
 	t.mu.Lock()
@@ -73,6 +87,7 @@ func (t *transaction) owners(ctx context.Context) (owners []*database.Tx) {
 
 // runCallbacks calls the functions of AfterCommit in order.
 func (t *transaction) runCallbacks(ctx context.Context) {
+	ctx = context.WithValue(ctx, committedKey{}, t)
 	for _, callback := range t.callbacks {
 		err := errs.Protect(func() error { return callback(WithoutTransaction(ctx)) })
 		if err != nil {

@@ -116,6 +116,7 @@ func (t *transaction) commit(ctx context.Context) error {
 		return t.commitRegistered(ctx)
 	}
 	if !t.needsCoordinator() {
+		t.outcome.isVisible.Store(true)
 		return nil
 	}
 

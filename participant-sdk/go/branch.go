@@ -28,6 +28,10 @@ func (b *branch) isActive() bool { return b.active != nil }
 
 // begin starts an xa branch, and claims it, so that recovery leaves it alone once it is prepared.
 func (b *branch) begin(ctx context.Context, deadline time.Time, role database.Role) (err error) {
+	if err := b.resource.checker.Rejection(); err != nil {
+		return err
+	}
+
 	b.active, err = b.resource.db.BeginBranch(ctx, b.BranchID, deadline, role)
 	if err != nil {
 		return err
@@ -40,6 +44,11 @@ func (b *branch) begin(ctx context.Context, deadline time.Time, role database.Ro
 
 // prepare prepares an active branch. After a failure, it leaves the branch to recovery.
 func (b *branch) prepare(ctx context.Context) error {
+	if err := b.resource.checker.Require(ctx); err != nil {
+		b.abort(ctx)
+		return err
+	}
+
 	err := b.active.Prepare(ctx)
 	b.active = nil
 	if err != nil {
@@ -115,6 +124,17 @@ func (b *branch) finish(ctx context.Context, action wire.Action, traceparent str
 		r.process.log.WarnContext(ctx, "cannot finish a branch yet", "action", action, "error", err)
 	}
 	return err
+}
+
+// finishOnCommand is like finish, but leaves the branch to another process unless the database is accepted.
+func (b *branch) finishOnCommand(ctx context.Context, cmd *wire.Command) error {
+	// A check may fail because its table is locked by a statement that waits for this very xa branch.
+	checker := b.resource.checker
+	if err := checker.Require(ctx); err != nil && (b.IsBarrier() || checker.Rejection() != nil) {
+		b.release(unfinished)
+		return reassign{err}
+	}
+	return b.finish(ctx, cmd.Action, cmd.Traceparent)
 }
 
 // finishAndReport is like finish, and reports a success to the leader after at most the delay.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
@@ -26,10 +27,21 @@ func (c *Client) startOnce(key string, cmd *wire.Command, run func(*wire.Command
 // workKey returns the key under which the repetitions of a command for a branch or a step run only once.
 func workKey(cmd *wire.Command) string { return cmd.Key() + " " + string(cmd.Action) }
 
+// servedNames returns the names to announce, which exclude each rejected database and its steps.
 func (c *Client) servedNames() (resources, steps, sagas []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Sorted(maps.Keys(c.resources)), slices.Sorted(maps.Keys(c.steps)), slices.Sorted(maps.Keys(c.sagas))
+
+	isRejected := func(name string) bool {
+		r := c.resources[name]
+		return r != nil && r.checker.Rejection() != nil
+	}
+	resources = slices.DeleteFunc(slices.Sorted(maps.Keys(c.resources)), isRejected)
+	steps = slices.DeleteFunc(slices.Sorted(maps.Keys(c.steps)), func(step string) bool {
+		service, _, _ := strings.Cut(step, "/")
+		return isRejected(service)
+	})
+	return resources, steps, slices.Sorted(maps.Keys(c.sagas))
 }
 
 func (c *Client) receive(s *session.Session, cmd *wire.Command) bool {
@@ -96,7 +108,7 @@ func (c *Client) startPhaseTwo(cmd *wire.Command, name string) bool {
 
 	b := &branch{BranchID: cmd.BranchID, resource: r}
 	c.workers.Go(func() {
-		err := b.finish(c.ctx, cmd.Action, cmd.Traceparent)
+		err := b.finishOnCommand(c.ctx, cmd)
 		if cmd.Action == wire.Commit {
 			c.cluster.ReportUrgently(resultOf(cmd, err))
 		} else {

@@ -168,9 +168,14 @@ func (t *transaction) requestCommit(ctx context.Context, body wire.Object) error
 	// Commit the own branches, and wait for any others, so that the caller can read its own writes.
 	allFinished := t.execute(ctx, wire.Commit)
 	isConfirmed := wait > 0 && v.Unfinished == 0 // without a wait, a follower of 0.1.0 does not count the branches
-	if !allFinished || (len(t.remote) > 0 && !isConfirmed) || t.registered {
-		t.awaitConfirmation(ctx, body)
+	mustWait := !allFinished || (len(t.remote) > 0 && !isConfirmed) || t.registered
+	if mustWait && !t.awaitConfirmation(ctx, body) {
+		t.process.log.WarnContext(ctx,
+			"'"+t.name+"' has committed as "+t.xid+", but its changes may not be visible yet; see `vow tx show`")
+		return nil
 	}
+
+	t.outcome.isVisible.Store(true)
 	return nil
 }
 
@@ -220,13 +225,14 @@ func (t *transaction) resolveOutcome(ctx context.Context, v wire.Verdict, err er
 }
 
 // awaitConfirmation repeats the commit request, which the leader now holds until all branches are finished.
-// The transaction has committed whatever the response is.
-func (t *transaction) awaitConfirmation(ctx context.Context, body wire.Object) {
+// It reports whether they are. The transaction has committed whatever the response is.
+func (t *transaction) awaitConfirmation(ctx context.Context, body wire.Object) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout+session.CallTimeout)
 	defer cancel()
 
 	t.process.cluster.FlushReports() // the leader also waits for the delayed reports of the own branches
-	_, _ = t.process.cluster.Decide(ctx, t.commitRequest(body, confirmTimeout))
+	v, _ := t.process.cluster.Decide(ctx, t.commitRequest(body, confirmTimeout))
+	return (v.Verdict == "committed" || v.Verdict == "nothing_to_commit") && v.Unfinished == 0
 }
 
 // execute applies a final verdict to the own branches, and reports whether it finished all of them.

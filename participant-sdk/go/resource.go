@@ -74,6 +74,7 @@ type Resource struct {
 	options  DBOptions
 	dsnError error // the driver has rejected options.PhaseTwoDSN
 	db       *database.DB
+	checker  *recovery.Checker
 	actions  sync.Map // finishers by the name of their action
 
 	escapedName string // as in the header vow-resources

@@ -14,7 +14,7 @@ import (
 )
 
 // Run calls fn in a new transaction, and commits it if fn returns nil. It returns nil after the commit, once
-// the changes are visible in every database, or after 5 s if a participant does not confirm them.
+// the changes are visible in every database, or after 5 s if a participant does not confirm them; see [Visible].
 //
 // Errors and panics of fn roll back the transaction and reach the caller. An error that matches
 // [ErrOutcomeUnknown] means that the transaction may have committed; after any other, it has not.

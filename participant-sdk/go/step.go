@@ -139,6 +139,13 @@ func (h stepHandler) run(cmd *wire.Command) {
 	var output []byte
 	outcome := Outcome("completed")
 	err := errs.Protect(func() (err error) {
+		// Another process may be connected to the right database.
+		if h.resource != nil {
+			if err := h.resource.checker.Require(ctx); err != nil {
+				return reassign{err}
+			}
+		}
+
 		switch {
 		case h.execute == nil:
 			return reassign{errs.StepUnknown.With(cmd.Resource)}

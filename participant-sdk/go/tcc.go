@@ -102,6 +102,9 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 	if time.Now().After(t.deadline) {
 		return t.leave(r.name, errs.DeadlinePassed.With(r.name, "begin"), noUpdate)
 	}
+	if err := r.checker.Require(ctx); err != nil {
+		return t.leave(r.name, err, noUpdate)
+	}
 
 	// Claim the branch before its row exists, so that recovery leaves it alone.
 	r.process.branches.claim(b.BranchID.String(), nil) // cannot fail, because the nonce is new

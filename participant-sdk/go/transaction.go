@@ -101,6 +101,7 @@ type outcome struct {
 	polling     sync.Once
 	settled     chan struct{} // closed when isCommitted is final
 	isCommitted atomic.Bool   // the commit is also visible, or the wait for that has ended
+	isVisible   atomic.Bool   // the initiator knows that all branches have committed
 }
 
 // effects is everything that the function has done in the transaction.

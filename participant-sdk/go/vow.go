@@ -11,7 +11,9 @@ package vow
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 
 	"vow.invalid/vow/internal/async"
 	"vow.invalid/vow/internal/errs"
@@ -44,8 +46,9 @@ func NewClient(config Config) (*Client, error) {
 		resources: map[string]*Resource{},
 	}
 	p.resourceNames = func() []string {
-		resources, _, _ := c.servedNames()
-		return resources
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return slices.Sorted(maps.Keys(c.resources))
 	}
 
 	c.cluster = session.NewClient(c.workers, session.Config{

@@ -200,11 +200,12 @@ class Bank:
         if "calls" in request:
             options["calls"] = request["calls"]
 
-        def transfer(transaction: vow.Transaction) -> str:
+        def transfer(transaction: vow.Transaction) -> vow.Transaction:
             self.perform(request["work"])
-            return transaction.xid
+            return transaction
 
-        return {"outcome": "committed", "xid": self.client.run(transfer, "transfer", **options)}
+        committed = self.client.run(transfer, "transfer", **options)
+        return {"outcome": "committed", "xid": committed.xid, "visible": committed.visible}
 
     def lock(self, request: Json) -> Json:
         lock = self.client.lock(request["name"], timeout=request["wait_ms"] / 1000)

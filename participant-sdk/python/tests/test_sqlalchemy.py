@@ -22,6 +22,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 
 import vow
 from vow import wsgi
+from vow._runtime.checks import _Baseline
 from vow.httpx import Transport
 from vow.sqlalchemy import enlist, exempt
 from vow.testing import take_messages
@@ -142,6 +143,30 @@ def drivers(*names):
 
 all_drivers = drivers(*BLOCKING, *ASYNCHRONOUS)
 some_drivers = drivers("postgresql+asyncpg", "mysql+pymysql")
+
+
+@all_drivers
+def test_connection_that_differs_from_the_baseline_is_used_if_the_cluster_accepts_it(shop):
+    resource = shop.client.registry.databases[shop.database.name]
+    checks = shop.client._runtime.checks
+    outdated = _Baseline(cluster_id=1, table_id=1, position=0)
+    results = []
+
+    def check(link):
+        results.append(checks._check_connection(resource, outdated, link))
+        return results[-1]
+
+    resource.open()
+    resource.rows.ensure_table_id()
+    checks.check(resource, renew=True)
+
+    with checks._mutexes[resource.name]:  # keeps recovery from replacing the baseline
+        resource.pools.check_connection = check
+        shop.run(lambda: shop.add(1, 10))
+        shop.run(lambda: shop.add(1, 10))
+
+    assert results == [True]
+    assert shop.balances() == [120, 100]
 
 
 @all_drivers

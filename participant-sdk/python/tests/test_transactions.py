@@ -226,3 +226,17 @@ def test_caught_fence_failure_prevents_commit(bank):
             bank.east.fence(("job", 7))
         bank.transfer(10)
     assert bank.balances() == [100, 100]
+
+
+def test_callback_sees_that_the_commit_is_visible(bank):
+    seen = []
+
+    @bank.client.transactional
+    def transfer():
+        transaction = vow.current()
+        bank.transfer(10)
+        seen.append(transaction.visible)
+        vow.after_commit(lambda: seen.append(transaction.visible))
+
+    transfer()
+    assert seen == [False, True]

@@ -384,11 +384,12 @@ func (b *bank) run(ctx context.Context, r request) (object, error) {
 	options.Calls = callModes[r.Calls]
 
 	var xid string
+	attempt := ctx
 	err := b.client.RunWith(ctx, "transfer", options, func(ctx context.Context) error {
-		xid = vow.XID(ctx)
+		xid, attempt = vow.XID(ctx), ctx
 		return b.perform(ctx, r.Work)
 	})
-	return object{"outcome": vow.Committed, "xid": xid}, err
+	return object{"outcome": vow.Committed, "xid": xid, "visible": vow.Visible(attempt)}, err
 }
 
 func (b *bank) lock(ctx context.Context, r request) (object, error) {

@@ -46,6 +46,9 @@ type DB struct {
 	XAError *errs.Error // the reason why xa is unsupported; valid once the database is ready
 	tables  sync.Map    // qualified names by plain name
 
+	// CheckConnection precedes each use of a connection for work, and fails if that leads to a wrong database.
+	CheckConnection func(context.Context, *sqlconn.Conn) error
+
 	holderKey atomic.Pointer[holderKey]
 
 	// xaDisabled is the setting or the missing privilege that keeps PostgreSQL from preparing xa branches. Unlike

@@ -59,7 +59,7 @@ func (db *DB) loadHolderKey(ctx context.Context) (key string, err error) {
 }
 
 func (db *DB) readOrInsertHolderKey(ctx context.Context, conn *sqlconn.Conn, table string) (string, error) {
-	query := fmt.Sprintf("select action from %s where xid = '%s' and branch = 'key' limit 1", table, tableIDXID)
+	query := fmt.Sprintf("select action from %s where xid = '%s' and branch = 'key' limit 1", table, dialect.TableIDXID)
 	rows, err := conn.Query(ctx, query)
 	if err != nil {
 		return "", err
@@ -72,7 +72,7 @@ func (db *DB) readOrInsertHolderKey(ctx context.Context, conn *sqlconn.Conn, tab
 	_, _ = rand.Read(random) // never fails
 	err = conn.ExecAll(ctx, fmt.Sprintf(`insert into %s (xid, branch, nonce, kind, action, state, created_at, deadline)
 		values ('%s', 'key', 1, 'id', '%s', 'permanent', 0, 0) %s`,
-		table, tableIDXID, hex.EncodeToString(random), db.Dialect.Text().OnConflict))
+		table, dialect.TableIDXID, hex.EncodeToString(random), db.Dialect.Text().OnConflict))
 	if err != nil {
 		return "", err
 	}

@@ -142,10 +142,13 @@ func (db *DB) acquire(ctx context.Context, pool adapter.Pool, timeout time.Durat
 
 		wasIdle := conn.State.Ready
 		err = db.configure(ctx, conn)
+		if err != nil {
+			db.connectFailed(ctx, pool, err, began)
+		} else if !conn.IsControl {
+			err = db.CheckConnection(ctx, conn)
+		}
 		if err == nil {
 			err = errs.Protect(func() error { return first(conn) })
-		} else {
-			db.connectFailed(ctx, pool, err, began)
 		}
 		if err == nil {
 			return conn, nil

@@ -70,12 +70,6 @@ func (db *DB) OpenTable(ctx context.Context, name string, create bool) (qualifie
 	return qualified, err
 }
 
-// The permanent row of vow_branch has a random ID, by which the leader notices a dropped or a second table.
-const (
-	tableIDXID     = "0000000000000000000000000000000000000000"
-	missingTableID = -1
-)
-
 // EnsureTableID creates vow_branch and its permanent row.
 func (db *DB) EnsureTableID(ctx context.Context) error {
 	table, err := db.OpenTable(ctx, "vow_branch", CreateIfMissing)
@@ -89,11 +83,11 @@ func (db *DB) EnsureTableID(ctx context.Context) error {
 			return err
 		}
 
-		if id == missingTableID {
+		if id == dialect.MissingTableID {
 			err = conn.ExecAll(ctx, fmt.Sprintf(`insert into %s
 				(xid, branch, nonce, kind, action, state, created_at, deadline)
 				values ('%s', 'id', %d, 'id', '', 'permanent', 0, 0) %s`,
-				table, tableIDXID, wire.NewNonce(), db.Dialect.Text().OnConflict))
+				table, dialect.TableIDXID, wire.NewNonce(), db.Dialect.Text().OnConflict))
 			if err != nil {
 				return db.Dialect.Wrap(dialect.OpQuery, "inserting the ID of vow_branch", err)
 			}
@@ -107,15 +101,46 @@ func (db *DB) EnsureTableID(ctx context.Context) error {
 func (db *DB) ReadTableID(ctx context.Context, conn *sqlconn.Conn) (int64, error) {
 	// Query even a table that has not been found, because MySQL hides it from a user without privileges.
 	table := cmp.Or(db.TableName("vow_branch"), "vow_branch")
-	query := fmt.Sprintf("select nonce from %s where xid = '%s' and branch = 'id' limit 1", table, tableIDXID)
+	query := fmt.Sprintf("select nonce from %s where xid = '%s' and branch = 'id' limit 1", table, dialect.TableIDXID)
 	rows, err := conn.Query(ctx, query)
 	switch {
 	case err != nil && !dialect.IsMissingTable(err):
 		return 0, db.Dialect.Wrap(dialect.OpQuery, "reading the ID of vow_branch", err)
 	case len(rows) == 0:
-		return missingTableID, nil
+		return dialect.MissingTableID, nil
 	}
 	return sqltext.Number(rows[0][0]), nil
+}
+
+// Identify reads the identity of a server's database. It fails instead of waiting for a table lock.
+func (db *DB) Identify(ctx context.Context, cluster uint64) (identity dialect.Identity, err error) {
+	table := cmp.Or(db.TableName("vow_branch"), "vow_branch")
+	err = db.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
+		identity, err = db.Server.Identify(ctx, conn, table, db.Name, cluster)
+		return err
+	})
+	if err != nil && errs.As[*errs.Error](err) == nil {
+		err = db.Dialect.Wrap(dialect.OpQuery, "reading the ID of vow_branch", err)
+	}
+	return identity, err
+}
+
+// IdentifyConnection is like [DB.Identify] on a connection for work, whose search path may hide the table.
+func (db *DB) IdentifyConnection(ctx context.Context, conn *sqlconn.Conn, cluster uint64) (dialect.Identity, error) {
+	table, err := db.OpenTable(ctx, "vow_branch", FindOnly)
+	if err != nil {
+		return dialect.Identity{}, err
+	}
+	identity, err := db.Server.Identify(ctx, conn, cmp.Or(table, "vow_branch"), db.Name, cluster)
+
+	// Such a connection has no autocommit on MySQL, so the query has begun a transaction.
+	if db.Dialect == dialect.MySQL && (err == nil || dialect.IsIdentityLocked(err)) {
+		err = cmp.Or(conn.ExecAll(ctx, db.Dialect.Text().Rollback...), err)
+	}
+	if err != nil && errs.As[*errs.Error](err) == nil {
+		err = db.Dialect.Wrap(dialect.OpQuery, "reading the ID of vow_branch", err)
+	}
+	return identity, err
 }
 
 // hasExpired reports whether the transaction is below the expiry bound. Its rows may be deleted, but if it

@@ -45,6 +45,8 @@ type Dialect interface {
 type Server interface {
 	// CheckPrimary fails with ErrReadOnly unless the server accepts writes.
 	CheckPrimary(ctx context.Context, conn *sqlconn.Conn) error
+	// Identify reads the identity from vow_branch, whose name is table. It fails instead of waiting for a table lock.
+	Identify(ctx context.Context, conn *sqlconn.Conn, table, resource string, cluster uint64) (Identity, error)
 	// Begin starts the branch on the connection.
 	Begin(ctx context.Context, conn *sqlconn.Conn, b Branch, deadline time.Time) error
 	// ListHiddenEffects returns the names through which a read in the branch could have had an effect. The list has ""
@@ -136,6 +138,32 @@ type PreparedBranch struct {
 	HasAge bool // MySQL reports no age
 }
 
+// The permanent row of vow_branch has a random ID, by which the leader notices a dropped or a second table.
+const (
+	TableIDXID     = "0000000000000000000000000000000000000000"
+	MissingTableID = -1
+)
+
+// Identity is the result of [Server.Identify]. Its numbers are 0 without the privilege to read them.
+type Identity struct {
+	TableID, Position int64
+	Role              string // on PostgreSQL, the one under which the SDK prepares and finishes branches
+	IsSuperuser       bool
+}
+
+// read sets the table ID and the position. prefix ends with the keyword SELECT, and resource is a literal.
+func (i *Identity) read(ctx context.Context, conn *sqlconn.Conn, prefix, table, resource string, cluster uint64) error {
+	row, err := conn.QueryRow(ctx, prefix+fmt.Sprintf(`
+		coalesce((select nonce from %[1]s where xid = '%[2]s' and branch = 'id'), -1),
+		coalesce((select deadline from %[1]s
+			where xid = '%[2]s' and kind = 'position' and action = %[3]s and nonce = %[4]d), 0) limit 1`,
+		table, TableIDXID, resource, cluster))
+	if err == nil {
+		i.TableID, i.Position = sqltext.Number(row[0]), sqltext.Number(row[1])
+	}
+	return err
+}
+
 // queryColumn returns the first column of each row.
 func queryColumn(ctx context.Context, conn *sqlconn.Conn, query string) (values []string, err error) {
 	rows, err := conn.Query(ctx, query)
@@ -154,6 +182,11 @@ var ErrCannotListBranches = errors.New("the user lacks a privilege")
 // IsLockTimeout reports whether a statement has waited too long for a lock.
 func IsLockTimeout(err error) bool {
 	return sqlconn.HasState(err, pgLockNotAvailable) || MySQLNumber(err) == mysqlLockWaitTimeout
+}
+
+// IsIdentityLocked reports whether [Server.Identify] has failed because of a table lock.
+func IsIdentityLocked(err error) bool {
+	return IsLockTimeout(err) || MySQLNumber(err) == mysqlQueryTimeout
 }
 
 // IsMissingTable reports whether a statement has named a table that does not exist.

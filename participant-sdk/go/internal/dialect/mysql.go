@@ -26,6 +26,7 @@ type mysql struct{}
 const (
 	mysqlNullValue        = 1048 // ER_BAD_NULL_ERROR
 	mysqlDuplicateKey     = 1062 // ER_DUP_ENTRY
+	mysqlTableDenied      = 1142 // ER_TABLEACCESS_DENIED_ERROR
 	mysqlNoSuchTable      = 1146 // ER_NO_SUCH_TABLE
 	mysqlLockWaitTimeout  = 1205 // ER_LOCK_WAIT_TIMEOUT
 	mysqlReadOnly         = 1290 // ER_OPTION_PREVENTS_STATEMENT
@@ -35,6 +36,7 @@ const (
 	mysqlBranchError      = 1401 // ER_XAER_RMERR
 	mysqlBranchRolledBack = 1402 // ER_XA_RBROLLBACK
 	mysqlConnectionLost   = 2013 // CR_SERVER_LOST
+	mysqlQueryTimeout     = 3024 // ER_QUERY_TIMEOUT
 )
 
 // xaFormatID distinguishes Vow's branches from other XA transactions. It is "vow" in ASCII.
@@ -203,6 +205,23 @@ func (mysql) Connect(ctx context.Context, conn *sqlconn.Conn) error {
 
 // showDetach yields no row on MariaDB, and on MySQL before 8.0.29.
 const showDetach = "SHOW SESSION VARIABLES WHERE Variable_name = 'xa_detach_on_prepare'"
+
+func (mysql) Identify(ctx context.Context, conn *sqlconn.Conn, table, resource string, cluster uint64,
+) (identity Identity, err error) {
+	// Only MariaDB executes the first comment. MySQL's shortest timeout for a table lock is a second.
+	const prefix = "/*M! SET STATEMENT lock_wait_timeout = 0 FOR */ SELECT /*+ MAX_EXECUTION_TIME(200) */"
+	err = identity.read(ctx, conn, prefix, table, mysqlText.QuoteText(resource), cluster)
+
+	switch MySQLNumber(err) {
+	case mysqlNoSuchTable:
+		return Identity{TableID: MissingTableID}, nil
+	case mysqlTableDenied:
+		return Identity{}, nil
+	case mysqlQueryTimeout:
+		err = MySQLTemplate(mysqlLockWaitTimeout).With("reading the ID of vow_branch", err)
+	}
+	return identity, err
+}
 
 func (mysql) CheckPrimary(ctx context.Context, conn *sqlconn.Conn) error {
 	row, err := conn.QueryRow(ctx, "SELECT NOT @@global.read_only LIMIT 1")

@@ -277,10 +277,33 @@ func (postgres) CheckPrimary(ctx context.Context, conn *sqlconn.Conn) error {
 	return nil
 }
 
+func (postgres) Identify(ctx context.Context, conn *sqlconn.Conn, table, resource string, cluster uint64,
+) (Identity, error) {
+	// Behind a pooler, even a control connection may reach a session in which the application has set a role.
+	const prefix = defaultRole + "; set local lock_timeout = 1; select"
+	row, err := conn.QueryRow(ctx, prefix+fmt.Sprintf(` rolname, rolsuper, to_regclass(%[1]s) is null,
+		has_table_privilege(to_regclass(%[1]s), 'select') is true from pg_catalog.pg_roles where rolname = current_user`,
+		postgresText.QuoteText(table)))
+	if err != nil {
+		return Identity{}, err
+	}
+
+	identity := Identity{Role: row[0], IsSuperuser: isTrue(row[1])}
+	switch isMissing, canRead := isTrue(row[2]), isTrue(row[3]); {
+	case isMissing:
+		identity.TableID = MissingTableID
+	case canRead:
+		err = identity.read(ctx, conn, prefix, table, postgresText.QuoteText(resource), cluster)
+	}
+	return identity, err
+}
+
 const (
+	defaultRole = "set local session authorization default; set local role to default"
+
 	// endWork fails in a failed transaction, which a prepare or commit would roll back without an error. It
 	// runs the deferred triggers under the application's role, and then returns to the login role.
-	endWork = "set constraints all immediate; set local session authorization default; set local role to default"
+	endWork = "set constraints all immediate; " + defaultRole
 
 	// currentNonce fails if the application has ended the transaction that the SDK began.
 	currentNonce = "pg_catalog.current_setting('vow.nonce')::bigint"

@@ -89,7 +89,7 @@ const (
 	CodeTablesWithoutVersionColumn            = "VOW-5166"
 	CodeVowFence                              = "VOW-5167"
 	CodeVowXAOrVowExpiry                      = "VOW-5168"
-	CodeAgentInTheWrongDatabase               = "VOW-5170"
+	CodeWrongDatabase                         = "VOW-5170"
 	CodeVowResource                           = "VOW-5171"
 	CodeResourceNotRegistered                 = "VOW-5175"
 	CodeConnectionPoolExhausted               = "VOW-5210"
@@ -387,6 +387,9 @@ var (
 	PgCannotBePrepared = define("VOW-5161", ErrMisuse, permanent, RolledBack,
 		"preparing %v failed, and its work is rolled back: %v",
 		"%v")
+	DatabaseRejected = define("VOW-5170", ErrMisuse, permanent, RolledBack,
+		"the cluster rejects the database of '%v': %v",
+		"see `vow explain VOW-5170`")
 	PgPoolExhausted = define("VOW-5210", nil, retryable, RolledBack,
 		"timed out waiting for a PostgreSQL connection: all %v are in use",
 		"raise DBOptions.MaxConns, or run fewer concurrent transactions")

@@ -1,5 +1,5 @@
-// Package recovery lists the open branches of a database for the leader, executes its resolutions, and deletes
-// expired rows.
+// Package recovery checks a database with the leader, lists its open branches, executes the leader's resolutions, and
+// deletes expired rows.
 package recovery
 
 import (
@@ -26,6 +26,8 @@ const (
 	pageSize    = 1000
 	scanTimeout = time.Minute
 	repeatPause = 500 * time.Millisecond // before a scan that must follow soon
+
+	rejectedPause = time.Second // an operator may adopt the database at any time
 )
 
 // found is a branch or a finished saga in a reconcile request.
@@ -62,6 +64,7 @@ type resolutions struct {
 // Options configures the recovery of a database.
 type Options struct {
 	Process          string // its display name
+	Checker          *Checker
 	Interval, MinAge time.Duration
 	Retention        time.Duration // 0 selects the dialect's default
 
@@ -116,6 +119,9 @@ func Run(db *database.DB, leader *session.Client, options Options) {
 		if repeatSoon {
 			pause = min(pause, repeatPause)
 		}
+		if options.Checker.Rejection() != nil {
+			pause = min(pause, rejectedPause)
+		}
 		select {
 		case <-db.Lifetime.Done():
 			return
@@ -155,6 +161,10 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 		return false, nil // the session's client logs it
 	}
 
+	if err := s.options.Checker.check(ctx, true); err != nil { // the previous verdict remains
+		s.Log.Debug("cannot check the database", "resource", s.Name, "error", err)
+	}
+
 	// Finish abandoned xa branches before any table is read. A statement such as VACUUM FULL waits for them, and
 	// each read of its table waits behind it.
 	prepared, err := s.listPrepared(ctx)
@@ -163,6 +173,11 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 	}
 	if err != nil {
 		return false, s.reportFailure(ctx, err)
+	}
+
+	// A scan of another database would clear the findings about the resource's.
+	if s.options.Checker.Rejection() != nil {
+		return false, nil
 	}
 
 	// List the open barrier rows.

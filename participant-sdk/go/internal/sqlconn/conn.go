@@ -28,6 +28,7 @@ const (
 type State struct {
 	*adapter.ConnState
 	Ready          bool   // the session is configured
+	IsChecked      bool   // it leads to a database that the cluster has accepted
 	Direct, Pooled bool   // PostgreSQL has no pooler; it has one. Both are false if the driver hides that
 	Durable        string // PostgreSQL's statements that make a transaction wait for the standbys
 	Detaches       bool   // MySQL's prepare detaches the branch from the session

@@ -49,7 +49,6 @@ class Action(Generic[T]):
         attempt = current_attempt()
         resource = self._resource
         with attempt.trying(resource) as branch:
-            attempt.check_client(resource)
             with resource.local(branch.preparation.branch, attempt) as work:
                 result = self._run(work, branch.preparation, to_json(payload))
 

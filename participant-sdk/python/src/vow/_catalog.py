@@ -81,6 +81,7 @@ class Code:
     SQLITE_CANNOT_OPEN_FILE = "VOW-5151"
     SQLITE_NOT_IN_WAL_MODE = "VOW-5152"
     STATEMENT_NOT_ALLOWED_IN_A_BRANCH = "VOW-5161"
+    WRONG_DATABASE = "VOW-5170"
     CONNECTION_POOL_EXHAUSTED = "VOW-5210"
     BRANCH_ROLLED_BACK_BY_THE_DATABASE = "VOW-5216"
     TRANSACTION_ENDED_BY_APPLICATION = "VOW-5217"
@@ -377,6 +378,9 @@ ERRORS = {
     "postgres.cannot_be_prepared": Template("VOW-5161", "Misuse", "rolled_back", False,
         "preparing {name} failed, and its work is rolled back: {}",
         "{}"),
+    "database_rejected": Template("VOW-5170", "Misuse", "rolled_back", False,
+        "the cluster rejects the database of '{}': {}",
+        "see `vow explain VOW-5170`"),
     "postgres.pool_exhausted": Template("VOW-5210", "Error", "rolled_back", True,
         "timed out waiting for a PostgreSQL connection: all {} are in use",
         "raise max_connections of the resource, or run fewer concurrent transactions"),

@@ -27,6 +27,14 @@ Fault = Literal["lost", "read_only", "lock_timeout", "conflict"]
 REQUEST_TIMEOUT = 5
 SEATA_FORMAT_ID = 9752
 OUTBOX_COLUMNS = "id, topic, message_key, payload, headers, xid, created_at"
+ID_XID = "0" * 40  # of the permanent rows of vow_branch
+MISSING_ID = -1
+# The table ID, and the position of a resource in a cluster.
+IDENTITY_COLUMNS = (
+    f"coalesce((select nonce from {{table}} where xid = '{ID_XID}' and branch = 'id'), {MISSING_ID}), "
+    f"coalesce((select deadline from {{table}} where xid = '{ID_XID}' and kind = 'position' "
+    "and action = {resource} and nonce = {cluster_id}), 0)"
+)
 _TCP_OPTIONS = {"TCP_USER_TIMEOUT": 5000, "TCP_KEEPIDLE": 2, "TCP_KEEPINTVL": 1}
 
 
@@ -364,6 +372,10 @@ class Link(ABC, Generic[C]):
 
     def check_writable(self) -> None:
         """Raises an error of the kind "read_only" unless the server accepts writes."""
+
+    def identify(self, table: str, resource: str, cluster_id: int) -> dict[str, Any]:
+        """Returns `found` and the role for a check of the database. `table` is the name of vow_branch."""
+        raise NotImplementedError
 
     def begin(self, preparation: Preparation, time_left: float) -> None:
         raise NotImplementedError

@@ -13,12 +13,24 @@ from .._catalog import ERRORS
 from .._errors import Error, fail, misuse
 from .._messages import Message
 from .._names import Preparation
-from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, Result, SeataBranch
+from .link import (
+    IDENTITY_COLUMNS,
+    MISSING_ID,
+    OUTBOX_COLUMNS,
+    SEATA_FORMAT_ID,
+    C,
+    Fault,
+    Link,
+    Rejection,
+    Result,
+    SeataBranch,
+)
 from .sql import MYSQL, Sql, Statement, contains, scan
 
 SERVER_GONE = 2006
 _BAD_NULL = 1048
 _DUPLICATE_ENTRY = 1062
+_TABLE_ACCESS_DENIED = 1142
 _NO_SUCH_TABLE = 1146
 _LOCK_WAIT_TIMEOUT = 1205
 _READ_ONLY = 1290
@@ -27,6 +39,7 @@ _XAER_NOTA = 1397
 _XAER_RMFAIL = 1399
 _XAER_RMERR = 1401
 _XA_RBROLLBACK = 1402
+_QUERY_TIMEOUT = 3024
 
 _FORMAT_ID = 7761783  # distinguishes Vow's branches from other XA transactions
 _ERRORS = {number: key for key, entry in ERRORS.items() for number in entry.mysql_numbers}
@@ -36,6 +49,8 @@ _APPLICATION_ERRORS = {1048, 1062, 1792, 1213, 3101, *range(1397, 1403), 1440, 1
 _SETTINGS = ("version", "wsrep_on", "read_only", "super_read_only", "innodb_flush_log_at_trx_commit")
 _CHANGED_SETTINGS = ("autocommit", "innodb_lock_wait_timeout", "lock_wait_timeout")
 _IMPLICIT_COMMITS = {"alter", "analyze", "create", "drop", "grant", "lock", "optimize", "rename", "revoke", "truncate"}
+# Only MariaDB executes the first comment. MySQL's shortest timeout for a table lock is a second.
+_SELECT_WITHOUT_WAIT = "/*M! SET STATEMENT lock_wait_timeout = 0 FOR */ SELECT /*+ MAX_EXECUTION_TIME(200) */"
 _ASCII = "CHARACTER SET ascii COLLATE ascii_bin NOT NULL"
 _TABLES = {
     "vow_branch": f"""xid CHAR(40) {_ASCII}, branch VARCHAR(10) {_ASCII}, nonce BIGINT UNSIGNED NOT NULL,
@@ -266,6 +281,22 @@ class MySQLLink(Link[C]):
 
     def create_table(self, name: str) -> None:
         self.query(f"CREATE TABLE IF NOT EXISTS {self._schema}.{name} ({_TABLES[name]}) ENGINE=InnoDB")
+
+    def identify(self, table: str, resource: str, cluster_id: int) -> dict[str, Any]:
+        columns = IDENTITY_COLUMNS.format(table=table, resource=_binary(resource.encode()), cluster_id=cluster_id)
+        try:
+            [(table_id, position)] = self.query(f"{_SELECT_WITHOUT_WAIT} {columns} LIMIT 1")
+        except self.DRIVER_ERROR as error:
+            if _number(error) == _QUERY_TIMEOUT:
+                raise Rejection(_LOCK_WAIT_TIMEOUT, "the table is locked") from error
+            if _number(error) not in (_NO_SUCH_TABLE, _TABLE_ACCESS_DENIED):
+                raise
+            table_id, position = MISSING_ID if self.is_missing_table(error) else 0, 0
+
+        # A connection for work has no autocommit, so the query has begun a transaction.
+        if not self._is_control:
+            self.roll_back(None)
+        return {"found": {"table_id": int(table_id), "position": int(position)}}
 
     def raise_fence(self, table: str, name: str, token: int) -> bool:
         update = "token = greatest(token, values(token)), uses = uses + 1"

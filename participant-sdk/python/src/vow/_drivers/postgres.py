@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import json
 import math
 from abc import abstractmethod
 from collections.abc import Sequence
@@ -11,7 +12,7 @@ from typing import Any
 from .._errors import Error, fail
 from .._messages import Message
 from .._names import Preparation
-from .link import OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, SeataBranch
+from .link import IDENTITY_COLUMNS, MISSING_ID, OUTBOX_COLUMNS, SEATA_FORMAT_ID, C, Fault, Link, Rejection, SeataBranch
 from .sql import POSTGRES
 
 _CANCELLED_WAIT = "SyncRepWaitForLSN"  # the source of the notice about a cancelled wait for the standbys
@@ -28,12 +29,16 @@ _CONTROL_SETTINGS = (
 )
 # Makes the transaction wait for synchronous standbys, and report a cancelled wait.
 _DURABLE = "set local synchronous_commit = {}; set local client_min_messages = warning"
+_DEFAULT_ROLE = "set local session authorization default; set local role to default"
 # PREPARE TRANSACTION and COMMIT roll back a failed transaction without an error. These statements fail
 # instead.
-_CHECK = "set constraints all immediate; set local session authorization default; set local role to default"
+_CHECK = f"set constraints all immediate; {_DEFAULT_ROLE}"
 # The setting is empty, and the cast fails, if the application has ended the transaction.
 _NONCE = "pg_catalog.current_setting('vow.nonce')::bigint"
 _UTF8 = "pg_catalog.convert_from(%s, 'UTF8')"  # a text parameter that is independent of client_encoding
+# The privilege is null if the table is missing.
+_ROLE = """select json_build_array(rolname, rolsuper, has_table_privilege(to_regclass({table}), 'select'))::text
+  from pg_catalog.pg_roles where rolname = current_user"""
 # Compares the names, because an ordinary user cannot see sync_state.
 _FIND_STANDBY = """
     select 1 from pg_catalog.pg_stat_replication,
@@ -156,6 +161,10 @@ def _may_have_succeeded(error: Exception) -> bool:
 def _has_lost_nonce(error: Exception) -> bool:
     state = _state(error)
     return state == _INVALID_TEXT or (state == _UNDEFINED_OBJECT and "vow.nonce" in str(error))
+
+
+def _literal(text: str) -> str:
+    return f"pg_catalog.convert_from(pg_catalog.decode('{text.encode().hex()}', 'hex'), 'UTF8')"
 
 
 def _gid(branch: SeataBranch) -> str:
@@ -300,6 +309,18 @@ class PostgresLink(Link[C]):
         if not self.find_table(name):
             self.send(_TABLES[name])
         self.send("commit")
+
+    def identify(self, table: str, resource: str, cluster_id: int) -> dict[str, Any]:
+        # Behind a pooler, even a control connection may reach a session in which the application has set a role.
+        def fetch(sql: str) -> Any:
+            return json.loads(self.send_and_fetch(f"{_DEFAULT_ROLE}; set local lock_timeout = 1; {sql}"))
+
+        role, is_superuser, can_read = fetch(_ROLE.format(table=_literal(table)))
+        table_id, position = MISSING_ID if can_read is None else 0, 0
+        if can_read:
+            columns = IDENTITY_COLUMNS.format(table=table, resource=_literal(resource), cluster_id=cluster_id)
+            table_id, position = fetch(f"select json_build_array({columns})::text")
+        return {"found": {"table_id": table_id, "position": position}, "role": role, "is_superuser": is_superuser}
 
     def add_to_outbox(self, table: str, message: Message, headers: str | None, xid: str | None) -> None:
         insert = f"insert into {table} ({OUTBOX_COLUMNS}) values (%s, %s, {_UTF8}, %s, %s, %s, {self.NOW})"

@@ -18,7 +18,7 @@ import secrets
 from collections.abc import Container, Sequence
 from typing import Any, NamedTuple
 
-from .._drivers.link import Link
+from .._drivers.link import ID_XID, MISSING_ID, Link
 from .._errors import Error
 from .._names import MAX_TERM, Preparation, Xid
 from .markers import Markers
@@ -29,8 +29,6 @@ NO_DEADLINE = 253402300800000
 _EXPIRY_BATCH = 500
 _MAX_LISTED = 10_000
 FINISHED = ("committed", "cancelled")
-_ID_XID = "0" * 40
-_MISSING_ID = -1
 
 
 def decode(payload: bytes) -> Any:
@@ -120,13 +118,13 @@ class Rows:
 
     def ensure_table_id(self) -> None:
         """Creates the table and its permanent row, by which the leader notices a dropped or a second table."""
-        if self._read_id(self._table) == _MISSING_ID:
-            self._add_permanent("id", Preparation.random(_ID_XID, "id").nonce, action="")
+        if self._read_id(self._table) == MISSING_ID:
+            self._add_permanent("id", Preparation.random(ID_XID, "id").nonce, action="")
         self.has_id = True
 
     def holder_key(self) -> str:
         """Returns the secret with which the instances of a service sign their addresses. The first creates it."""
-        query = f"select action from {self._table} where {_key(_ID_XID, 'key')} limit 1"
+        query = f"select action from {self._table} where {_key(ID_XID, 'key')} limit 1"
         rows = self._tables.query("reading the holder key", query)
         if not rows:
             self._add_permanent("key", 1, action=secrets.token_hex(32))
@@ -139,7 +137,7 @@ class Rows:
         self._tables.query(
             f"inserting the {branch} row of vow_branch",
             f"insert into {self._table} (xid, branch, nonce, kind, action, state, created_at, deadline) "
-            f"values ('{_ID_XID}', '{branch}', {nonce}, 'id', '{action}', 'permanent', 0, 0) {self._sql.ON_CONFLICT}",
+            f"values ('{ID_XID}', '{branch}', {nonce}, 'id', '{action}', 'permanent', 0, 0) {self._sql.ON_CONFLICT}",
         )
 
     def table_id(self, is_wanted: bool) -> int:
@@ -159,8 +157,8 @@ class Rows:
         return table_id if is_wanted else max(table_id, 0)
 
     def _read_id(self, table: str) -> int:
-        rows = self._query(f"select nonce from {table} where {_key(_ID_XID, 'id')} limit 1")
-        return int(rows[0][0]) if rows else _MISSING_ID
+        rows = self._query(f"select nonce from {table} where {_key(ID_XID, 'id')} limit 1")
+        return int(rows[0][0]) if rows else MISSING_ID
 
     def list_open(self, cluster_id: int, actions: Container[str]) -> list[tuple[str, int, bool]]:
         """Returns the name and age of each open row, and whether this process can finish it."""

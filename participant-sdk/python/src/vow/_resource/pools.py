@@ -228,6 +228,7 @@ class Pools(Generic[C]):
         self.closed = threading.Event()
         self.inherited = False
         self.generation = 0
+        self.check_connection: Callable[[Link[C]], bool] | None = None  # set once the cluster accepts the database
         self._on_failover = on_failover
         self._failed_generation = -1  # the last one that ended with a failure of the server
         self._mutex = threading.Lock()  # guards the members below

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import time
 from collections.abc import Callable, Iterator, Mapping
-from typing import Generic, TypeVar, cast
+from typing import Any, Generic, TypeVar, cast
 
 from .._ambient import without_transaction
 from .._drivers.bridge import wait_for
-from .._drivers.link import REQUEST_TIMEOUT, C
+from .._drivers.link import REQUEST_TIMEOUT, C, Link
 from .._errors import Error, Misuse, fail, misuse, transaction_finished
 from .._names import Preparation, Xid, checked_name
 from .._threads import Lazy, Workers, log, new_lock
@@ -190,6 +191,29 @@ class Resource(Generic[C]):
         if not self._can_prepare:
             self.pools.control.run("checking the settings", lambda link: link.check_xa_settings())
             self._can_prepare = True
+
+    def identify(self, cluster_id: int) -> dict[str, Any]:
+        """Returns the fields for the second request of a check. Fails instead of waiting for a table lock."""
+        self.open_for_phase_two()
+        table = self.tables.known.get("vow_branch", "vow_branch")
+        with without_transaction():
+            return self.tables.run(
+                "reading the ID of vow_branch", lambda link: link.identify(table, self.name, cluster_id)
+            )
+
+    def identify_connection(self, link: Link[C], cluster_id: int) -> dict[str, Any]:
+        """Does the same as identify() on a connection for work, whose search path may hide the table."""
+        link.set_timeout(math.inf)
+        with without_transaction():
+            table = self.without_stalling(lambda: self.tables.find("vow_branch"))
+
+        link.set_timeout(REQUEST_TIMEOUT)
+        try:
+            return link.identify(table or "vow_branch", self.name, cluster_id)
+        except link.DRIVER_ERROR as error:
+            raise link.translate(error, "reading the ID of vow_branch") from error
+        finally:
+            link.set_timeout(math.inf)  # the caller may wait for the cluster next
 
     def close(self) -> None:
         self.pools.close()

@@ -101,7 +101,7 @@ class Work(Guard[C]):
 
     def _connect(self) -> None:
         try:
-            self.link, _ = self.pool.acquire(self._begin, max_wait=self.max_pool_wait)
+            self.link, _ = self.pool.acquire(self._check_and_begin, max_wait=self.max_pool_wait)
         except BaseException as error:
             # Prevent the commit, which would otherwise connect again and prepare a branch without the work.
             self.fail(begin_failure(self.connector.name, error))
@@ -110,6 +110,14 @@ class Work(Guard[C]):
         if not self.connector.is_borrowed:
             self.handle = cast(C, self.link.HANDLE(self, self.link.connection))
         self._has_link = True
+
+    def _check_and_begin(self, link: Link[C]) -> None:
+        """Begins the transaction. A new connection is checked first, because it may lead to another server."""
+        check = self.pool.pools.check_connection
+        if check and not link.facts.get("is_checked"):
+            link.facts["is_checked"] = check(link)
+            link.set_timeout(REQUEST_TIMEOUT)
+        self._begin(link)
 
     def _begin(self, link: Link[C]) -> None:
         raise NotImplementedError

@@ -13,6 +13,7 @@ from .._sagas import run_saga
 from .._session import Session
 from .._threads import EventLoop
 from .._tracing import Span
+from .checks import Checks
 from .registry import Registry
 from .reports import BATCH_PAUSE, Reports
 from .scheduler import Scheduler
@@ -29,6 +30,7 @@ class Commands:
     scheduler: Scheduler
     reports: Reports
     shared: SharedBranches
+    checks: Checks
     loop: EventLoop
     step_threads: int
 
@@ -70,8 +72,23 @@ class Commands:
         task = functools.partial(self._finish, preparation, command)
         return self.scheduler.submit_phase_two(resource, preparation, action, task)
 
+    def _reassign_if_unchecked(self, preparation: Preparation, action: str, name: str, is_xa: bool) -> bool:
+        """Returns true after reporting a failure, because another process may be connected to the right database."""
+        try:
+            if database := self.registry.databases.get(name):
+                self.checks.require(database)
+        except Exception as error:
+            # A check may fail because its table is locked by a statement that waits for this very xa branch.
+            if not is_xa or self.checks.is_rejected(name):
+                self.reports.add_failure(preparation, action, error, reassign=True)
+                return True
+        return False
+
     def _finish(self, preparation: Preparation, command: Command) -> None:
         action, resource = command["action"], command["resource"]
+        if self._reassign_if_unchecked(preparation, action, resource, is_xa=not preparation.is_barrier):
+            return
+
         with Span.start("phase_two", command.get("traceparent"), xid=preparation.xid, resource=resource) as span:
             try:
                 self.registry.databases[resource].finish(preparation.validated(), action)
@@ -100,6 +117,8 @@ class Commands:
     def _run_step(self, preparation: Preparation, command: Command) -> None:
         action, resource, task = command["action"], command["resource"], command["step"]
         attributes = {"xid": preparation.xid, "resource": resource, "name": task["name"], "saga": task["saga"]}
+        if self._reassign_if_unchecked(preparation, action, resource.partition("/")[0], is_xa=False):
+            return
 
         with Span.start("saga_step", command.get("traceparent"), **attributes) as span:
             try:

@@ -27,10 +27,12 @@ from .._names import Preparation
 from .._resource.resource import Listed, Resource
 from .._session import Coordinator
 from .._threads import log, spawn
+from .checks import Checks
 from .scheduler import Scheduler
 
 _PAGE_SIZE = 1000
 _REPEAT_DELAY = 0.5  # before a scan that must follow soon
+_REJECTED_INTERVAL = 1  # an operator may adopt the database at any time
 _MAX_EXPIRY_BATCHES = 20
 
 
@@ -46,9 +48,10 @@ def _warn_of_stuck_branches(page: list[dict[str, Any]], resolutions: list[dict[s
 
 
 class Recovery:
-    def __init__(self, coordinator: Coordinator, scheduler: Scheduler, database: Resource[Any]) -> None:
+    def __init__(self, coordinator: Coordinator, scheduler: Scheduler, checks: Checks, database: Resource[Any]) -> None:
         self._coordinator = coordinator
         self._scheduler = scheduler
+        self._checks = checks
         self._database = database
         self._errors: dict[str, str] = {}  # the errors of the previous scan, by branch name
         self._wants_table_id = False  # the leader has asked for it
@@ -74,6 +77,8 @@ class Recovery:
         while True:
             # Wait for the next scan, a follow-up, or a call of wake().
             delay = min(interval, _REPEAT_DELAY) if repeat_soon else interval * random.uniform(0.5, 1.5)
+            if self._checks.is_rejected(self._database.name):
+                delay = min(delay, _REJECTED_INTERVAL)
             self._due.wait(min(delay, follow_up - time.monotonic()))
             self._due.clear()
             if self._scheduler.closing:
@@ -120,11 +125,20 @@ class Recovery:
         database = self._database
         errors: dict[str, str] = {}
 
+        database.open_for_phase_two()
+        try:
+            self._checks.check(database, renew=True)
+        except Error as error:  # the previous verdict remains
+            log.debug("cannot check the database of %s: %s", database.name, error)
+
         # Finish the prepared branches before any access to a table. A statement such as VACUUM FULL waits for
         # their locks, and every later statement on its table waits behind it.
-        database.open_for_phase_two()
         prepared = database.list_prepared()
         repaired = self._finish_old_branches(prepared, errors)
+
+        # A scan of another database would clear the findings about the resource's.
+        if self._checks.is_rejected(database.name):
+            return False
         if repaired:
             prepared = database.list_prepared()
 
@@ -219,7 +233,10 @@ class Recovery:
             # would miss it, and report a committed branch as lost.
             if not self._database.finish(preparation, action, may_probe=False):
                 return False
-            self._scheduler.finished(preparation, action)
+
+            # A rejected database may have only a copy of a branch that is still prepared in the original.
+            if not self._checks.is_rejected(self._database.name):
+                self._scheduler.finished(preparation, action)
             log.info("recovery: %s of %s in %s", action, name, self._database.name)
         except Exception as error:
             errors[name] = describe(error)

@@ -45,11 +45,11 @@ class Reports:
         """Sends the queued reports without the pause between two batches, because a caller waits for one."""
         self._is_urgent.set()
 
-    def add_failure(self, preparation: Preparation, action: str, error: Exception) -> None:
+    def add_failure(self, preparation: Preparation, action: str, error: Exception, reassign: bool = False) -> None:
         known = isinstance(error, Error)
         log.warning("%s of %s failed: %s", action, preparation, error, exc_info=None if known else error)
 
-        reassign = isinstance(error, Error) and error.code in _REASSIGN_CODES
+        reassign |= isinstance(error, Error) and error.code in _REASSIGN_CODES
         self.add(preparation, action, {"completed": False, "error": describe(error, 1000), "reassign": reassign})
 
     def _send_reports(self) -> None:

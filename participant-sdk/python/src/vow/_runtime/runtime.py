@@ -9,6 +9,7 @@ from .._errors import misuse
 from .._locks import Locks
 from .._session import Coordinator, Settings
 from .._threads import EventLoop
+from .checks import Checks
 from .commands import Commands
 from .holders import Holders
 from .outcomes import Outcomes
@@ -32,15 +33,18 @@ class Runtime:
             database.reopen()
 
         self.coordinator = Coordinator(settings)
+        self.checks = Checks(self.coordinator)
         self.locks = Locks(self.coordinator)
         self.outcomes = Outcomes(self.coordinator)
         self.served_paths = ServedPaths()
         self.holders = Holders()
         self._reports = Reports(self.coordinator)
         self.scheduler = Scheduler(self._reports, self.outcomes)
-        self.shared = SharedBranches(self.coordinator, self.scheduler, self.outcomes)
+        self.shared = SharedBranches(self.coordinator, self.scheduler, self.outcomes, self.checks)
 
-        commands = Commands(registry, self.scheduler, self._reports, self.shared, loop, settings.step_threads)
+        commands = Commands(
+            registry, self.scheduler, self._reports, self.shared, self.checks, loop, settings.step_threads
+        )
         self.coordinator.start(self._announcement, self._scan_all, commands.dispatch)
 
     def close(self, timeout: float) -> None:
@@ -64,14 +68,16 @@ class Runtime:
             raise misuse("the client is closed", "call Client.close() only after all work has finished")
 
     def _announcement(self) -> dict[str, Any]:
-        resources = [{"resource": name} for name in list(self.registry.databases)]
+        resources = [{"resource": name} for name in list(self.registry.databases) if not self.checks.is_rejected(name)]
         if not self.serves_steps:
             return {"resources": resources}
-        return {"resources": resources, "steps": list(self.registry.steps), "sagas": list(self.registry.sagas)}
+
+        steps = [name for name in list(self.registry.steps) if not self.checks.is_rejected(name.partition("/")[0])]
+        return {"resources": resources, "steps": steps, "sagas": list(self.registry.sagas)}
 
     def _scan_all(self) -> None:
         with self._mutex:
             for name, database in list(self.registry.databases.items()):
                 if name not in self._recoveries:
-                    self._recoveries[name] = Recovery(self.coordinator, self.scheduler, database)
+                    self._recoveries[name] = Recovery(self.coordinator, self.scheduler, self.checks, database)
                 self._recoveries[name].wake()

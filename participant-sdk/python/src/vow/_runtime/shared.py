@@ -27,6 +27,7 @@ from .._resource.resource import Resource
 from .._session import Coordinator, Session
 from .._threads import log
 from .._tracing import Span
+from .checks import Checks
 from .outcomes import Outcomes
 from .scheduler import Scheduler
 
@@ -49,10 +50,11 @@ class SharedBranch(Branch):
 class SharedBranches:
     """The shared branches of this process. Thread-safe; only the thread that has taken a branch may use it."""
 
-    def __init__(self, coordinator: Coordinator, scheduler: Scheduler, outcomes: Outcomes) -> None:
+    def __init__(self, coordinator: Coordinator, scheduler: Scheduler, outcomes: Outcomes, checks: Checks) -> None:
         self._coordinator = coordinator
         self._scheduler = scheduler
         self._outcomes = outcomes
+        self._checks = checks
         self._changed = threading.Condition()  # guards the table, `in_use` and `is_obsolete`
         self._branches: dict[tuple[str, str], SharedBranch] = {}
 
@@ -150,6 +152,7 @@ class SharedBranches:
         xid = branch.preparation.xid
         try:
             self._coordinator.require(xid, math.inf)  # no branch is prepared in an outage
+            self._checks.require(branch.database)
             branch.prepare(Span.start("prepare", traceparent, xid=xid, resource=branch.database.name))
         except Exception as error:
             log.warning("the shared branch %s cannot be prepared: %s", branch.preparation, error)

@@ -64,6 +64,7 @@ class Attempt(Transaction):
         self.failures = Failures()
         self.fences: set[tuple[str, int]] = set()  # the names and tokens with which its xa branches have fenced
         self.response_headers = {}
+        self.visible = False
         self._errors: list[Error] = []  # explain the failure of a handler
 
         self._state = State.ACTIVE
@@ -230,6 +231,7 @@ class Attempt(Transaction):
 
             try:
                 self._check_deadline(database, "begin")
+                self.runtime.checks.raise_if_rejected(database.name)
                 return self._begin_branch(database)
             except Error as error:
                 self.fail(error)
@@ -249,6 +251,8 @@ class Attempt(Transaction):
                 self._add(branch)
                 self._require_session()
                 self._check_deadline(database, "begin")
+                self.check_client(database)
+                self.runtime.checks.require(database)
                 yield branch
             except BaseException as error:
                 if branch.prepared and isinstance(error, Error) and error.outcome == "unknown":
@@ -348,6 +352,7 @@ class Attempt(Transaction):
     def _prepare_branch(self, branch: Branch) -> None:
         self._require_session()
         self._check_deadline(branch.database, "prepare")
+        self.runtime.checks.require(branch.database)
         branch.prepare(self.span.child("prepare", xid=self.xid, resource=branch.database.name))
 
     def _check_cancelled(self) -> None:

@@ -16,6 +16,7 @@ from .._runtime.registered import begin_registered
 from .._runtime.runtime import Runtime
 from .._sagas import check_size
 from .._session import Coordinator, Session
+from .._threads import log
 from .._tracing import Span
 from .._uses import checked_call_mode
 from .attempt import Attempt
@@ -29,11 +30,16 @@ _FIRST_WAIT = 0.1  # for the branches, in the first commit request; the outcome 
 _ROLLBACK_POLL = 1  # the seconds for which the leader holds each request for a registered rollback
 _ROLLBACK_PAUSE = 0.05  # between those requests, which return immediately if a branch needs an operator
 _UNDECIDED = ("unknown", "overloaded")
+_NOT_VISIBLE = "'%s' has committed as %s, but its changes may not be visible yet; see `vow tx show`"
 
 
 def is_retried(error: BaseException) -> bool:
     """Returns true if a retry loop makes another attempt. Retries of VOW-5001 would occupy the caller in an outage."""
     return isinstance(error, Error) and error.retryable and error.code != Code.NO_COORDINATOR
+
+
+def _shows_completion(response: dict[str, Any]) -> bool:
+    return response.get("verdict") in ("committed", "nothing_to_commit") and not response.get("unfinished")
 
 
 def _begin_native(coordinator: Coordinator, name: str, timeout: float) -> tuple[Session, Xid]:
@@ -151,7 +157,7 @@ class Initiator(Attempt):
         try:
             response = self._request("commit", body, self.deadline + self._outcome_timeout)
             if self.is_registered or wait_ms:  # otherwise a follower of 0.1.0 does not count the branches
-                self._is_finished = response["verdict"] == "committed" and not response.get("unfinished")
+                self._is_finished = _shows_completion(response)
             self._resolve_outcome(response)
         finally:
             # This verdict, unlike that of a vote, applies to all branches.
@@ -207,9 +213,11 @@ class Initiator(Attempt):
 
         # Wait for the unfinished branches, so that the caller can read its own writes.
         is_finished_elsewhere = self.calls.branches() or any(branch.prepared for branch in self._branches)
-        has_unfinished = (is_finished_elsewhere or self.is_registered) and not self._is_finished
-        if has_unfinished and self._completion_timeout > 0:
-            self._await_completion()
+        self.visible = self._is_finished or not (is_finished_elsewhere or self.is_registered)
+        if not self.visible and self._completion_timeout > 0:
+            self.visible = self._await_completion()
+            if not self.visible:
+                log.warning(_NOT_VISIBLE, self.name, self.xid)
         return None
 
     @property
@@ -263,9 +271,10 @@ class Initiator(Attempt):
                 return response
             time.sleep(_ROLLBACK_PAUSE)
 
-    def _await_completion(self) -> None:
-        """Repeats the commit request, which the leader now holds until all branches are finished."""
+    def _await_completion(self) -> bool:
+        """Repeats the commit request, which the leader now holds. Returns true if all branches have finished."""
         wait_ms = math.ceil(self._completion_timeout * 1000)
         path = f"/v1/transactions/{self.xid}/commit"
         body = {**self._commit_request(), "wait_finished_ms": wait_ms}
-        self.runtime.coordinator.request("POST", path, body, min(self._completion_timeout, 2), wait_ms)
+        reply = self.runtime.coordinator.request("POST", path, body, min(self._completion_timeout, 2), wait_ms)
+        return _shows_completion(reply.body)

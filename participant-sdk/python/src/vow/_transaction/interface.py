@@ -30,6 +30,7 @@ class Transaction(ABC):
     name: str
     xid: str
     response_headers: dict[str, str]  # of a called service, once its block has ended
+    visible: bool  # in the initiator, true after a commit whose branches are all known to have finished
 
     @property
     @abstractmethod
