@@ -134,17 +134,17 @@ app.post("/run", async (request, response) => {
   const { work, timeout_ms: timeoutMs, attempts: maxAttempts, calls, registered } = request.body;
   const needsXid = Object.keys(work).join() !== "xa";
   try {
-    const xid = await vow.transaction(
+    const { xid, attempt } = await vow.transaction(
       { name: "bank", timeoutMs, maxAttempts, calls, registered },
       async (transaction) => {
         // The SDK has recorded the failure of the call, and reports it instead of the commit.
         await perform(work).catch((error: unknown) =>
           error instanceof CallFailed ? undefined : Promise.reject(error),
         );
-        return needsXid ? transaction.xid() : "";
+        return { xid: needsXid ? await transaction.xid() : "", attempt: transaction };
       },
     );
-    response.json({ outcome: "committed", xid });
+    response.json({ outcome: "committed", xid, visible: attempt.visible });
   } catch (error) {
     const {
       outcome = "rolled_back",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
-import { describe, test } from "node:test";
+import { describe, test, type TestContext } from "node:test";
 
 import { context as traceContext } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
@@ -12,6 +12,17 @@ import { databases, fail, Failure, ignore, orders, rejectsWith, stock, warnings 
 
 const { transaction } = vow;
 const writeBoth = (name: string) => Promise.all([orders.insert(name), stock.insert(name)]);
+
+/** Adds a trigger that executes these statements when a branch on the orders prepares. */
+async function addDeferredTrigger(context: TestContext, statements: string): Promise<void> {
+  await orders.inspect(
+    `create function slow() returns trigger language plpgsql as $$ begin ${statements}; return null; end $$`,
+  );
+  context.after(() => orders.inspect("drop function slow cascade"));
+  await orders.inspect(
+    "create constraint trigger slow after insert on item initially deferred for each row execute function slow()",
+  );
+}
 
 for (const database of databases) {
   describe(`messages on ${database.type}`, () => {
@@ -93,6 +104,40 @@ describe("transactions", () => {
     await transaction("test", () => writeBoth("a").then(() => tenant.run("east", register)));
     assert.deepEqual(seen, ["east", undefined, ["a"]]);
     assert.match(warnings.join(), /callback of 'test' has failed/);
+  });
+
+  test("a callback learns that the commit is visible", async () => {
+    const seen: boolean[] = [];
+    await transaction("test", async () => {
+      await writeBoth("a");
+
+      const current = vow.currentTransaction()!;
+      seen.push(current.visible);
+      vow.afterCommit(() => seen.push(current.visible));
+    });
+    assert.deepEqual([seen, warnings], [[false, true], []]);
+  });
+
+  // A scan takes branches that are 3 s old, and recurs within 7.5 s.
+  test(
+    "a prepared branch survives the slow prepare of another",
+    { skip: "VOW_QUICK" in process.env },
+    async (context) => {
+      await addDeferredTrigger(context, "perform pg_sleep(12)");
+
+      await transaction({ name: "test", timeoutMs: 30_000 }, () => writeBoth("a"));
+      assert.deepEqual([await orders.names(), await stock.names()], [["a"], ["a"]]);
+    },
+  );
+
+  test("an early vote is rolled back after another prepare has failed", async (context) => {
+    await addDeferredTrigger(context, "perform pg_sleep(1.5); raise 'too late'");
+
+    await assert.rejects(
+      transaction("test", () => writeBoth("a")),
+      /too late/,
+    );
+    assert.deepEqual([await stock.inspect("XA RECOVER"), await stock.names()], [[], []]);
   });
 
   test("the outcome can be queried", async () => {

@@ -1,6 +1,7 @@
 // Runs all tests in one process, because they share a cluster and two databases. README.md describes the variables.
 import "./batches.mjs";
 import "./calls.mjs";
+import "./coordinator.mjs";
 import "./examples.mjs";
 import "./features.mjs";
 import "./frameworks.mjs";

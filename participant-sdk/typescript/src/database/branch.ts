@@ -12,10 +12,13 @@
 // rule: the connection is released only after the server has acknowledged the end of the transaction and the restore of
 // the settings. After any other result its socket is closed, which also rolls back work that is not prepared.
 import { errors } from "../catalog.js";
+import type { Client } from "../client.js";
 import { outside } from "../context.js";
 import { VowError } from "../errors.js";
 import { type Deadline, ignore, Queue, settlesWithin } from "../time.js";
+import { checkDatabase, type Identity } from "../wire/check.js";
 import { clusterOf, deadlineOf, newPreparation, type Preparation, preparedName, SHARED_PATH } from "../wire/names.js";
+import type { Response } from "../wire/response.js";
 import { isStricter, type Isolation, wordsOf } from "./statements.js";
 import type { Dialect } from "./tokens.js";
 
@@ -66,6 +69,8 @@ export interface Owner {
   /** The path that names the branch. */
   readonly branchPath: string;
   readonly deadline: Deadline;
+  readonly client: Client;
+  readonly knownXid: string | undefined;
 
   /** Returns the xid for a database that needs it at the begin. A saga step has none. */
   xidForBegin(): Promise<string | undefined>;
@@ -77,11 +82,15 @@ export interface Owner {
 
 /** The facts that hold for the life of a connection. */
 export interface Facts {
+  /** It is 0 before the check. */
   tableId: number;
   setting: string | undefined;
+  role?: string;
+  isSuperuser?: boolean;
 }
 
-const factsByConnection = new WeakMap<object, Facts>();
+/** For each database, the driver's connections that the cluster has accepted. */
+const accepted = new WeakMap<Database, WeakMap<object, Facts>>();
 
 /*
  *   unused --run()--> active --prepare()--> prepared --takeVote()--> voted
@@ -115,6 +124,8 @@ export abstract class Branch {
 
   /** The reason why the branch has finished before its transaction. */
   #failure: VowError | undefined;
+  /** The reason why the branch has begun on a connection that is not accepted. */
+  #checkFailure: VowError | undefined;
   /** Ends the current wait for the pool or the server. */
   #interrupt: (error: Error) => void = ignore;
   #isRunningStatement = false;
@@ -245,6 +256,9 @@ export abstract class Branch {
     this.xid = xid;
     return this.#queue.run(async () => {
       this.#require("active", "prepare");
+      if (this.#checkFailure) {
+        await this.#runOwn((connection) => this.#checkInBranch(connection));
+      }
       if (this.facts.tableId === 0) {
         throw this.notRegistered();
       }
@@ -276,9 +290,14 @@ export abstract class Branch {
   }
 
   /** Records that the coordinator will never commit this branch. */
-  onRolledBack(): void {
+  onRolledBack(response: Response): void {
     if (this.#state === "voted") {
       this.#state = "prepared";
+    }
+
+    // The resource may have moved to another database.
+    if (response.body.reason === "resource_unserved") {
+      accepted.delete(this.database);
     }
   }
 
@@ -317,7 +336,10 @@ export abstract class Branch {
     this.#interrupt(new Error(error.detail));
   }
 
+  /** Queries the server's setting and the role that the prepare depends on. It leaves no transaction open. */
   protected abstract readFacts(connection: Connection): Promise<Facts>;
+  /** Queries the table ID and the position. It fails instead of waiting for a locked table. */
+  protected abstract readIdentity(connection: Connection, cluster: number): Promise<Identity>;
   protected abstract beginStatements(): string[];
   protected abstract prepareStatements(): string[];
   /** Returns the statements that check the deferred constraints, and leave them deferred. */
@@ -343,11 +365,17 @@ export abstract class Branch {
     return this.xid === undefined ? this.database.name : preparedName(this.xid, this.preparation);
   }
 
-  protected async readTableId(connection: Connection): Promise<number> {
+  /** `select` is that keyword, with anything that limits the wait for a lock. */
+  protected async queryIdentity(connection: Connection, select: string, cluster: number): Promise<Identity> {
+    const { name, prefix } = this.database;
+    const from = `from ${prefix}vow_branch where xid = '${NO_XID}'`;
+    const tableId = `select nonce ${from} and branch = 'id'`;
+    const position = `select deadline ${from} and kind = 'position' and action = '${name}' and nonce = ${cluster}`;
+
     const { rows } = await connection.execute(
-      `select nonce from ${this.database.prefix}vow_branch where xid = '${NO_XID}' and branch = 'id' limit 1`,
+      `${select} coalesce((${tableId}), 0), coalesce((${position}), 0) limit 1`,
     );
-    return Number(rows[0]?.[0] ?? 0);
+    return { tableId: Number(rows[0]![0]), position: Number(rows[0]![1]) };
   }
 
   /** Returns the insert of the marker. It fails where no agent has registered the resource. */
@@ -363,19 +391,25 @@ export abstract class Branch {
     return errors.resourceNotRegistered(this.preparedName, this.database.name, this.xid ? clusterOf(this.xid) : "");
   }
 
-  /** Runs statements of the SDK in the active branch. Their failure is reported like that of the prepare. */
   #executeOwn(...statements: string[]): Promise<Result> {
     return this.#queue.run(async () => {
       this.#require("active", "continue");
-      try {
-        return await this.#await(() => this.#connection!.execute(...statements));
-      } catch (error) {
-        const isLost = this.isInDoubt(error);
-        this.#failure ??= isLost ? errors.transient(this.database.name, error) : this.prepareError(error);
-        this.#discard();
-        throw this.#failure;
-      }
+      return this.#runOwn((connection) => connection.execute(...statements));
     });
+  }
+
+  /** Runs statements of the SDK in the active branch. Their failure is reported like that of the prepare. */
+  async #runOwn<T>(action: (connection: Connection) => Promise<T>): Promise<T> {
+    try {
+      return await this.#await(() => action(this.#connection!));
+    } catch (error) {
+      if (error instanceof VowError) {
+        this.#failure ??= error;
+      }
+      this.#failure ??= this.isInDoubt(error) ? errors.transient(this.database.name, error) : this.prepareError(error);
+      this.#discard();
+      throw this.#failure;
+    }
   }
 
   async #begin(): Promise<Connection> {
@@ -396,17 +430,61 @@ export abstract class Branch {
       }
 
       const connection = await connecting;
-      this.facts = factsByConnection.get(connection.native) ?? (await this.#await(() => this.readFacts(connection)));
-      if (this.facts.tableId !== 0) {
-        factsByConnection.set(connection.native, this.facts); // Without an ID, read again: an agent may create it.
-      }
-
+      await this.#await(() => this.#loadFacts(connection));
       await this.#await(() => connection.execute(...this.beginStatements(), ...(isShared ? [SET_CALL_SAVEPOINT] : [])));
       return connection;
     } catch (error) {
       this.#failure ??= error instanceof VowError ? error : this.beginError(error);
       this.#discard();
       throw this.#failure;
+    }
+  }
+
+  /** Checks the connection, unless the cluster has already accepted it. */
+  async #loadFacts(connection: Connection): Promise<void> {
+    const known = accepted.get(this.database)?.get(connection.native);
+    this.facts = known ?? (await this.readFacts(connection));
+    if (known) {
+      return;
+    }
+
+    // Work without an xid may commit locally, which needs neither the coordinator nor an agent.
+    const hasXid = this.owner.knownXid !== undefined;
+    try {
+      await this.#checkDatabase(connection, hasXid);
+    } catch (error) {
+      if (hasXid || !(error instanceof VowError) || error.code === errors.databaseRejected.code) {
+        throw error;
+      }
+      this.#checkFailure = error;
+    }
+  }
+
+  /** Repeats the check of the begin. Only PostgreSQL prepares a branch that has begun without an xid. */
+  async #checkInBranch(connection: Connection): Promise<void> {
+    // The snapshot of a stricter level has an old position.
+    const { rows } = await connection.execute("show transaction_isolation");
+    if (rows[0]![0] !== "read committed") {
+      throw this.#checkFailure;
+    }
+    await this.#checkDatabase(connection, true);
+  }
+
+  async #checkDatabase(connection: Connection, mayWait: boolean): Promise<void> {
+    const { database, facts } = this;
+    const { tableId, isFinal } = await checkDatabase(this.owner.client.coordinator, {
+      resource: database.name,
+      role: facts.role,
+      isSuperuser: facts.isSuperuser,
+      mayWait,
+      readIdentity: (cluster) => this.readIdentity(connection, cluster),
+    });
+
+    facts.tableId = tableId;
+    if (isFinal) {
+      const connections = accepted.get(database) ?? new WeakMap();
+      connections.set(connection.native, facts);
+      accepted.set(database, connections);
     }
   }
 

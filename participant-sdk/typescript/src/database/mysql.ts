@@ -1,6 +1,7 @@
 import { errors, mysqlError } from "../catalog.js";
 import { describe, type VowError } from "../errors.js";
 import { ignore } from "../time.js";
+import type { Identity } from "../wire/check.js";
 import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.js";
 
 // The error numbers of MySQL that the SDK distinguishes.
@@ -24,18 +25,27 @@ const CHANGE_SETTINGS =
 const RESTORE_SETTINGS =
   "SET SESSION autocommit = @vow_autocommit, " +
   "innodb_lock_wait_timeout = @vow_row_lock_timeout, lock_wait_timeout = @vow_lock_timeout, @vow_session = NULL";
+const COMMIT = "COMMIT AND NO CHAIN NO RELEASE";
 
 /** A branch on MySQL. Without an xid, it is the local transaction of a saga step. */
 export class MysqlBranch extends Branch {
   protected async readFacts(connection: Connection): Promise<Facts> {
     const { rows } = await connection.execute("SHOW SESSION VARIABLES LIKE 'xa_detach_on_prepare'");
-    const tableId = await this.readTableId(connection).catch((error: unknown) => {
-      return numberOf(error) === NO_SUCH_TABLE ? 0 : Promise.reject(error);
+
+    // If the pool's connections have no autocommit, an earlier query may have left a snapshot.
+    await connection.execute(COMMIT);
+    return { tableId: 0, setting: rows[0]?.[1] ?? undefined };
+  }
+
+  protected async readIdentity(connection: Connection, cluster: number): Promise<Identity> {
+    const select = `select /*+ SET_VAR(lock_wait_timeout = ${LOCK_TIMEOUT_MS / 1000}) */`;
+    const identity = await this.queryIdentity(connection, select, cluster).catch((error: unknown) => {
+      return numberOf(error) === NO_SUCH_TABLE ? { tableId: 0, position: 0 } : Promise.reject(error);
     });
 
-    // If the pool's connections have no autocommit, the query has begun a transaction.
-    await connection.execute("COMMIT AND NO CHAIN NO RELEASE");
-    return { tableId, setting: rows[0]?.[1] ?? undefined };
+    // Without autocommit, the query has begun a transaction.
+    await connection.execute(COMMIT);
+    return identity;
   }
 
   protected beginStatements(): string[] {
@@ -72,7 +82,7 @@ export class MysqlBranch extends Branch {
   }
 
   protected commitStatements(): string[] {
-    return this.xid ? [`XA END ${this.#xa}`, `XA COMMIT ${this.#xa} ONE PHASE`] : ["COMMIT AND NO CHAIN NO RELEASE"];
+    return this.xid ? [`XA END ${this.#xa}`, `XA COMMIT ${this.#xa} ONE PHASE`] : [COMMIT];
   }
 
   protected async sendRollback(connection: Connection): Promise<unknown> {

@@ -1,10 +1,13 @@
 import { errors } from "../catalog.js";
 import { describe, type VowError } from "../errors.js";
+import type { Identity } from "../wire/check.js";
 import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.js";
 import { hasNowait } from "./statements.js";
 
 /** Fails if the application has swallowed an error, or has ended the transaction. */
 const NONCE = "pg_catalog.current_setting('vow.nonce')::bigint";
+const RESET_ROLE = "set local session authorization default; set local role to default";
+const LIMIT_LOCK_WAITS = `set local lock_timeout = ${LOCK_TIMEOUT_MS}`;
 
 // The SQLSTATEs that the SDK distinguishes.
 const FEATURE_NOT_SUPPORTED = "0A000";
@@ -30,23 +33,31 @@ export class PostgresBranch extends Branch {
   #latestError: unknown;
 
   protected async readFacts(connection: Connection): Promise<Facts> {
-    // A local commit needs neither the table nor the privilege.
-    const table = `pg_catalog.to_regclass('${this.database.prefix}vow_branch')::pg_catalog.oid`;
     const { rows } = await connection.execute(
-      `select pg_catalog.current_setting('synchronous_commit'), pg_catalog.has_table_privilege(${table}, 'select')::text`,
+      RESET_ROLE,
+      "select pg_catalog.current_setting('synchronous_commit'), rolname, rolsuper::text " +
+        "from pg_catalog.pg_roles where rolname = current_user",
     );
 
-    const [durability, canRead] = rows[0]!;
-    return {
-      tableId: canRead === "true" ? await this.readTableId(connection) : 0,
-      setting: durability === "remote_apply" ? durability : "on",
-    };
+    const [durability, role, isSuperuser] = rows[0]!;
+    const setting = durability === "remote_apply" ? durability : "on";
+    return { tableId: 0, setting, role: role!, isSuperuser: isSuperuser === "true" };
+  }
+
+  protected async readIdentity(connection: Connection, cluster: number): Promise<Identity> {
+    // A local commit needs neither the table nor the privilege.
+    const table = `pg_catalog.to_regclass('${this.database.prefix}vow_branch')::pg_catalog.oid`;
+    const { rows } = await connection.execute(`select pg_catalog.has_table_privilege(${table}, 'select')::text`);
+    if (rows[0]![0] !== "true") {
+      return { tableId: 0, position: 0 };
+    }
+    return this.queryIdentity(connection, `${LIMIT_LOCK_WAITS}; select`, cluster);
   }
 
   protected beginStatements(): string[] {
     return [
       this.isolation ? `begin isolation level ${this.isolation}` : "begin",
-      `set local lock_timeout = ${LOCK_TIMEOUT_MS}`,
+      LIMIT_LOCK_WAITS,
       `set local vow.nonce = '${this.preparation.nonce}'`,
     ];
   }
@@ -56,8 +67,7 @@ export class PostgresBranch extends Branch {
     const addXid = `update ${outbox} set xid = '${this.xid}' where txid = pg_catalog.txid_current() and xid is null`;
     return [
       "set constraints all immediate",
-      "set local session authorization default",
-      "set local role to default",
+      RESET_ROLE,
       ...(this.hasMessagesWithoutXid ? [addXid] : []),
       this.insertMarker(NONCE),
       ...this.#durably(`prepare transaction '${this.preparedName}'`),

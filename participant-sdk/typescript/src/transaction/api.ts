@@ -20,6 +20,21 @@ export interface Transaction {
    * ```
    */
   readonly signal: AbortSignal;
+  /**
+   * Whether the transaction has committed, and every read sees its changes. It is false if a database has not finished its
+   * part within 5 s of the commit. A called service learns it only if it has a callback.
+   *
+   * @example
+   * ```ts
+   * import { afterCommit, transaction } from "vow-sdk";
+   *
+   * await transaction("place-order", async (tx) => {
+   *   await placeOrder();
+   *   afterCommit(() => console.log(tx.visible ? "placed" : "being placed"));
+   * });
+   * ```
+   */
+  readonly visible: boolean;
 
   /**
    * Returns the ID of the transaction. It may need the coordinator, and rules out a commit in one phase.

@@ -9,7 +9,7 @@ import { Deadline, ignore, settlesWithin } from "../time.js";
 import { traced, traceparent } from "../tracing.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
 import { formatLabels, isTcc, type Labels, ROOT_PATH, truncate, XID } from "../wire/names.js";
-import type { Response, Verdict } from "../wire/response.js";
+import type { Response } from "../wire/response.js";
 import { Request } from "../wire/transport.js";
 import type { CallMode } from "../wire/uses.js";
 import type { Transaction } from "./api.js";
@@ -210,10 +210,17 @@ class Attempt extends BaseTransaction {
   }
 
   protected async abandon(): Promise<void> {
-    // Called services hold their locks until the coordinator knows. A registered rollback follows in retryOrThrow().
+    // Called services and early votes hold their locks until the coordinator knows. A registered rollback follows in
+    // retryOrThrow().
     const hasCalled = this.calls.count > 0 && this.knownXid !== undefined;
-    const mustNotify = hasCalled && !this.#hasRequestedCommit && !this.isRegistered;
-    await Promise.all([this.rollBackBranches(), mustNotify && this.#requestRollback()]);
+    const hasVoted = this.branches.some((branch) => branch.hasVoted);
+    const mustNotify = (hasCalled || hasVoted) && !this.#hasRequestedCommit && !this.isRegistered;
+    const [, response] = await Promise.all([this.rollBackBranches(), mustNotify && this.#requestRollback()]);
+
+    if (response && response.verdict === "rolled_back") {
+      this.branches.forEach((branch) => branch.onRolledBack(response));
+      await this.rollBackBranches();
+    }
   }
 
   /** Libraries wrap the SDK's errors, or drop them. Only a service's refusal is left to the application to describe. */
@@ -269,15 +276,16 @@ class Attempt extends BaseTransaction {
     // An earlier attempt may have been accepted, so only a rollback settles a rejected commit.
     let verdict = response.verdict;
     if (response.isRejection) {
-      verdict = (await this.#requestRollback()) === "rolled_back" ? "rolled_back" : "no_response";
+      verdict = (await this.#requestRollback()).verdict === "rolled_back" ? "rolled_back" : "no_response";
     }
 
     switch (verdict) {
       case "committed":
       case "nothing_to_commit":
+        this.hasUnfinishedBranches = Boolean(response.body.unfinished);
         return;
       case "rolled_back":
-        this.branches.forEach((branch) => branch.onRolledBack());
+        this.branches.forEach((branch) => branch.onRolledBack(response));
         throw response.toError(this.name);
       case "forgotten":
         throw response.toError(this.name);
@@ -286,12 +294,10 @@ class Attempt extends BaseTransaction {
     }
   }
 
-  async #requestRollback(): Promise<Verdict> {
+  #requestRollback(): Promise<Response> {
     const reason = this.failure ? `${this.failure.code}: ${this.failure.detail}` : "the application has failed";
     const request = this.#request("rollback", { reason: truncate(reason, 256) });
-
-    const response = await this.client.coordinator.send(request, Deadline.after(CALL_TIMEOUT_MS));
-    return response.verdict;
+    return this.client.coordinator.send(request, Deadline.after(CALL_TIMEOUT_MS));
   }
 
   /** Requests the rollback, and returns whether it has finished. Until then, AT and TCC branches have visible writes. */

@@ -192,7 +192,9 @@ export class ServedRequest extends BaseTransaction {
         isCommitted = true;
         until = Deadline.after(WAIT_FINISHED_MS);
       }
-      if ((outcome === "committed" && !body.unfinished) || verdict === "forgotten") {
+
+      this.hasUnfinishedBranches = outcome !== "committed" || Boolean(body.unfinished);
+      if (!this.hasUnfinishedBranches || verdict === "forgotten") {
         break;
       }
     }

@@ -17,7 +17,7 @@ import { Deadline, ignore, settlesWithin } from "../time.js";
 import { CommandSession, type Executor } from "../wire/commands.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
 import { branchName, type Preparation, SHARED_PATH } from "../wire/names.js";
-import type { Command } from "../wire/response.js";
+import type { Command, Response } from "../wire/response.js";
 import { Request } from "../wire/transport.js";
 
 const RECEIPT_ENLISTMENT = "1";
@@ -130,10 +130,10 @@ export class SharedBranch {
     return this.#asCommand(async () => {
       this.#vote ??= { ...(await this.#prepareBranch()), enlistment: this.#enlistment };
 
-      const verdict = await this.#group.vote(this.#xid, this.#vote, this.#deadline);
+      const response = await this.#group.vote(this.#xid, this.#vote, this.#deadline);
       this.remove();
-      if (verdict === "rolled_back") {
-        this.branch.onRolledBack();
+      if (response.verdict === "rolled_back") {
+        this.branch.onRolledBack(response);
         await this.branch.rollBack();
       }
     });
@@ -240,14 +240,14 @@ class Group implements Executor {
     this.members.forEach((member) => member.abort("its session with the coordinator was lost"));
   }
 
-  /** Returns the verdict, and throws without one. The vote names no session, so that the agent gets the commit. */
-  async vote(xid: string, vote: object, deadline: Deadline): Promise<string> {
+  /** Returns the response, and throws without a verdict. The vote names no session, so that the agent gets the commit. */
+  async vote(xid: string, vote: object, deadline: Deadline): Promise<Response> {
     const request = Request.about(xid, "votes", vote);
     const response = await this.#client.coordinator.send(request, deadline.plus(CALL_TIMEOUT_MS));
     if (response.verdict === "no_response" || response.verdict === "overloaded") {
       throw new Error(`the vote has not reached the coordinator: ${response.describe()}`);
     }
-    return response.verdict;
+    return response;
   }
 }
 

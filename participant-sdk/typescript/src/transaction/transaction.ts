@@ -7,7 +7,7 @@ import { storage, within } from "../context.js";
 import type { Branch, Database, Owner } from "../database/branch.js";
 import { isStricter, type Isolation } from "../database/statements.js";
 import { type Outcome, VowError } from "../errors.js";
-import { type Deadline, ignore } from "../time.js";
+import { type Deadline, ignore, settlesWithin } from "../time.js";
 import { traced } from "../tracing.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
 import { formatLabels, isRegistered, type Labels, type Preparation } from "../wire/names.js";
@@ -19,6 +19,7 @@ import { Calls } from "./calls.js";
 
 /** The time for which a caller or a callback waits until it can read the committed writes. */
 export const WAIT_FINISHED_MS = 5000;
+const EARLY_VOTE_MS = 1000;
 
 /*
  *   active --the work returns--> ending --complete()--> finished
@@ -58,6 +59,8 @@ export abstract class BaseTransaction implements Transaction, Owner {
   knownXid: string | undefined;
 
   protected labels: Labels = {};
+  /** True if the wait for the branches of the commit has timed out. */
+  protected hasUnfinishedBranches = false;
   protected readonly callbacks: (() => Promise<unknown>)[] = [];
 
   #state: State = "active";
@@ -72,7 +75,7 @@ export abstract class BaseTransaction implements Transaction, Owner {
   readonly #finished = new Promise<boolean>((resolve) => (this.#onFinished = resolve));
   #isWorkForgotten = false;
   #outcome: Promise<Outcome> | undefined;
-  #isVisible = false;
+  #isCommitted = false;
   #hasLoggedLateWork = false;
 
   /** `inherited` has the uses that the request of a called service lists. */
@@ -102,7 +105,7 @@ export abstract class BaseTransaction implements Transaction, Owner {
 
   /** Whether new work in this context runs as if it had no transaction. */
   get hasReleasedWork(): boolean {
-    return this.defersWork && this.#isVisible;
+    return this.defersWork && this.#isCommitted;
   }
 
   get isActive(): boolean {
@@ -124,6 +127,10 @@ export abstract class BaseTransaction implements Transaction, Owner {
       this.#timeout.abort(this.#expiry());
     }
     return this.#timeout.signal;
+  }
+
+  get visible(): boolean {
+    return this.#isCommitted && !this.hasUnfinishedBranches;
   }
 
   xid(): Promise<string> {
@@ -345,7 +352,9 @@ export abstract class BaseTransaction implements Transaction, Owner {
 
     const prepare = (branch: Branch) =>
       this.span("vow.prepare", "prepared", () => branch.prepare(xid), { "vow.resource": branch.database.name });
-    await Promise.all(this.branches.map(prepare));
+    const prepares = this.branches.map((branch) => prepare(branch).then(() => void this.#voteEarly(branch, all)));
+    const all: Promise<unknown> = Promise.all(prepares);
+    await all;
 
     // Work may have arrived during the prepare. This is the last moment at which it can prevent the commit.
     if (this.#failure) {
@@ -359,7 +368,7 @@ export abstract class BaseTransaction implements Transaction, Owner {
       const request = Request.about(this.knownXid!, "votes", branch.takeVote());
       const response = await this.client.coordinator.send(request, this.deadline.plus(CALL_TIMEOUT_MS));
       if (response.verdict === "rolled_back") {
-        branch.onRolledBack();
+        branch.onRolledBack(response);
       }
       if (response.verdict !== "accepted") {
         return response;
@@ -400,6 +409,17 @@ export abstract class BaseTransaction implements Transaction, Owner {
     return traced(name, describe, work);
   }
 
+  /**
+   * Sends the vote of a prepared branch that waits for the slow prepare of another one. An agent's scan takes a branch that
+   * has not voted within 3 s for that of a dead process, and rolls it back. The regular vote repeats this one.
+   */
+  async #voteEarly(branch: Branch, prepares: Promise<unknown>): Promise<void> {
+    if (!(await settlesWithin(EARLY_VOTE_MS, prepares))) {
+      const request = Request.about(this.knownXid!, "votes", branch.takeVote()).inBackground();
+      await this.client.coordinator.send(request, this.deadline.plus(CALL_TIMEOUT_MS));
+    }
+  }
+
   async #complete(): Promise<void> {
     try {
       await this.complete();
@@ -419,7 +439,10 @@ export abstract class BaseTransaction implements Transaction, Owner {
     }
 
     const outcome = await this.outcomeAfterCompletion();
-    this.#isVisible = outcome === "committed";
+    this.#isCommitted = outcome === "committed";
+    if (this.#isCommitted && !this.visible) {
+      warn(`'${this.name}' has committed as ${this.knownXid}, but its changes may not be visible yet`);
+    }
     return outcome;
   }
 

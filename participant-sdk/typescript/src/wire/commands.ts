@@ -57,8 +57,7 @@ export class CommandSession {
   }
 
   async #open(): Promise<string> {
-    const name = `${truncate(basename(process.argv[1] ?? "node"), 32)}/${process.pid}@${truncate(hostname(), 64)}`;
-    const response = await this.#coordinator.sendFirst(new Request("/v1/sessions", { process: name }));
+    const response = await this.#coordinator.sendFirst(new Request("/v1/sessions", { process: processName() }));
 
     const { session, supports_stateless_sharing: supportsSharing } = response.body;
     if (response.verdict === "no_response") {
@@ -108,4 +107,9 @@ export class CommandSession {
     const request = Request.toDelete(`/v1/sessions/${id}`).inBackground();
     await this.#coordinator.send(request, Deadline.after(0), () => true);
   }
+}
+
+/** Returns the name under which the cluster shows this process. */
+export function processName(): string {
+  return `${truncate(basename(process.argv[1] ?? "node"), 32)}/${process.pid}@${truncate(hostname(), 64)}`;
 }

@@ -75,15 +75,22 @@ export class Coordinator {
     }
   }
 
-  /** Tries each route once, and starts no attempt after one call timeout. */
-  async #probe(request: Request): Promise<Response> {
-    const until = Deadline.after(CALL_TIMEOUT_MS);
-    this.#isProbing = true;
+  /** Sends a request that the caller can do without. It makes no attempt during an outage. */
+  async sendUnlessFailing(request: Request): Promise<Response> {
+    return this.#outage?.lastResult ?? this.#sendOnce(request);
+  }
 
+  #probe(request: Request): Promise<Response> {
+    this.#isProbing = true;
+    return this.#sendOnce(request).finally(() => (this.#isProbing = false));
+  }
+
+  /** Tries each route once, and starts no attempt after one call timeout. */
+  async #sendOnce(request: Request): Promise<Response> {
+    const until = Deadline.after(CALL_TIMEOUT_MS);
     for (let attempts = 1; ; attempts++) {
       const response = await this.#attempt(request);
       if (response.verdict !== "no_response" || attempts === this.#routes.length || until.hasPassed) {
-        this.#isProbing = false;
         return response;
       }
     }
@@ -91,7 +98,7 @@ export class Coordinator {
 
   async #attempt(request: Request): Promise<Response> {
     const route = this.#nextRoute;
-    const failsFrom = Deadline.after(this.#timeoutMs);
+    const start = performance.now();
     const response = await this.#exchange(route, request);
 
     if (response.verdict !== "no_response") {
@@ -104,8 +111,12 @@ export class Coordinator {
     if (this.#nextRoute === route) {
       this.#nextRoute = (route + 1) % this.#routes.length;
     }
+
+    // A commit waits for a frozen leader for longer than the coordinator timeout. If that time counted as an outage,
+    // first requests would fail immediately, although another node has long been the leader.
+    const downMs = Math.min(performance.now() - start, CALL_TIMEOUT_MS);
     this.#latestOutage = {
-      failsFrom: this.#outage?.failsFrom ?? failsFrom,
+      failsFrom: this.#outage?.failsFrom ?? Deadline.after(this.#timeoutMs - downMs),
       ends: Deadline.after(this.#timeoutMs),
       lastResult: response,
     };

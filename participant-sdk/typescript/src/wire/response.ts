@@ -33,6 +33,13 @@ export interface Body {
   session?: string;
   supports_stateless_sharing?: boolean;
   commands?: Command[];
+  cluster_id?: number;
+  expected?: object;
+  wrong_database?: string;
+  wrong_role?: string;
+  is_provisional?: boolean;
+  /** The HTTP status of a rejection. */
+  status?: number;
 }
 
 /** An element of the response to a poll. */
@@ -75,7 +82,7 @@ export class Response {
       return undefined; // The body is not Vow's.
     }
 
-    const rejection = { message: body.message };
+    const rejection = { message: body.message, status };
     if (body.code === "overloaded") {
       return new Response("overloaded", rejection);
     }

@@ -160,22 +160,24 @@ final class Branches {
 
   /** Prepares all branches that can write, and ends the others. */
   void prepare() {
-    for (Branch branch : list) {
-      String resource = branch.database().name();
-      transaction.requireTime(resource, "prepare");
-      if (!(branch instanceof XaBranch voter)) {
-        branch.requireTwoPhase();
-        branch.commit();
-        continue;
+    try (var earlyVotes = new EarlyVotes(transaction)) {
+      for (Branch branch : list) {
+        prepare(branch);
+        if (branch instanceof XaBranch voter && branch != list.get(list.size() - 1)) {
+          earlyVotes.schedule(voter);
+        }
       }
-
-      String xid = transaction.requireXid();
-      requireContact(xid);
-      transaction.span("vow.prepare", "vow.resource", resource, "prepared", () -> {
-        voter.prepare(xid, hasMessagesWithoutXid);
-        return null;
-      });
     }
+  }
+
+  /** Returns whether the coordinator may count the vote of any branch. */
+  boolean hasVoted() {
+    return voters().stream().anyMatch(XaBranch::hasVoted);
+  }
+
+  /** Records that the coordinator will never commit the transaction. */
+  void onRolledBack(Response response) {
+    voters().forEach(branch -> branch.onRolledBack(response));
   }
 
   /** Sends the votes one by one. Returns the first response that does not accept its vote, or null. */
@@ -184,7 +186,7 @@ final class Branches {
       Response response =
           transaction.vow.coordinator.send(Request.post(transaction.xid, "votes", branch.takeVote()), until);
       if (response.verdict() == Verdict.ROLLED_BACK) {
-        branch.onRolledBack();
+        branch.onRolledBack(response);
       }
       if (response.verdict() != Verdict.ACCEPTED) {
         return response;
@@ -197,6 +199,23 @@ final class Branches {
   void rollBack() {
     list.forEach(Branch::rollBack);
     voters().forEach(XaBranch::rollBackPrepared);
+  }
+
+  private void prepare(Branch branch) {
+    String resource = branch.database().name();
+    transaction.requireTime(resource, "prepare");
+    if (!(branch instanceof XaBranch voter)) {
+      branch.requireTwoPhase();
+      branch.commit();
+      return;
+    }
+
+    String xid = transaction.requireXid();
+    requireContact(xid);
+    transaction.span("vow.prepare", "vow.resource", resource, "prepared", () -> {
+      voter.prepare(xid, hasMessagesWithoutXid);
+      return null;
+    });
   }
 
   private Branch begin(Database database) throws SQLException {

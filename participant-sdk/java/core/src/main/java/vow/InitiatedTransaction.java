@@ -154,9 +154,16 @@ final class InitiatedTransaction extends Transaction {
   void abandon() {
     branches.rollBack();
 
-    // Called services hold their locks until the coordinator knows. A registered rollback follows in awaitRollback().
-    if (calls.count() > 0 && !hasRequestedCommit && !isRegistered()) {
-      requestRollback();
+    // Called services and early votes hold their locks until the coordinator knows. A registered rollback follows in
+    // awaitRollback().
+    if (calls.count() == 0 && !branches.hasVoted() || hasRequestedCommit || isRegistered()) {
+      return;
+    }
+
+    Response response = requestRollback();
+    if (response.verdict() == Verdict.ROLLED_BACK) {
+      branches.onRolledBack(response);
+      branches.rollBack();
     }
   }
 
@@ -206,13 +213,13 @@ final class InitiatedTransaction extends Transaction {
     // An earlier attempt may have been accepted, so only a rollback settles a rejected commit.
     Verdict verdict = response.verdict();
     if (verdict.isRejection()) {
-      verdict = requestRollback() == Verdict.ROLLED_BACK ? Verdict.ROLLED_BACK : Verdict.NO_RESPONSE;
+      verdict = requestRollback().verdict() == Verdict.ROLLED_BACK ? Verdict.ROLLED_BACK : Verdict.NO_RESPONSE;
     }
 
     switch (verdict) {
-      case COMMITTED, NOTHING_TO_COMMIT -> { }
+      case COMMITTED, NOTHING_TO_COMMIT -> hasUnfinishedBranches = response.hasUnfinishedBranches();
       case ROLLED_BACK -> {
-        branches.voters().forEach(XaBranch::onRolledBack);
+        branches.onRolledBack(response);
         throw response.toError(name());
       }
       case FORGOTTEN -> throw response.toError(name());
@@ -222,11 +229,11 @@ final class InitiatedTransaction extends Transaction {
     }
   }
 
-  private Verdict requestRollback() {
+  private Response requestRollback() {
     VowException cause = failure();
     String reason = cause == null ? "the application has failed" : cause.code() + ": " + cause.detail();
     ObjectNode request = describe(Json.object()).put("reason", Names.truncate(reason, 256));
-    return vow.coordinator.send(Request.post(xid, "rollback", request), Deadline.after(CALL_TIMEOUT)).verdict();
+    return vow.coordinator.send(Request.post(xid, "rollback", request), Deadline.after(CALL_TIMEOUT));
   }
 
   private ObjectNode commitRequest() {

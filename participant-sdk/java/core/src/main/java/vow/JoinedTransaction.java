@@ -122,7 +122,7 @@ final class JoinedTransaction extends Transaction {
 
     // A Seata caller could ignore the failure, and commit the part of the request that has voted. It also takes any 2xx
     // for a success.
-    boolean mayHaveLeftWork = calls.count() > 0 || branches.voters().stream().anyMatch(XaBranch::hasVoted);
+    boolean mayHaveLeftWork = calls.count() > 0 || branches.hasVoted();
     if (isRegistered() && (mayHaveLeftWork || isDuplicate || hasHiddenFailure)) {
       refuse();
     }
@@ -138,7 +138,11 @@ final class JoinedTransaction extends Transaction {
     if (outcome == Outcome.ROLLED_BACK) {
       super.deliver(outcome);
     } else if (!listeners.isEmpty()) {
-      vow.outcomes.watch(xid, deadline.plus(vow.outcomeTimeout), super::deliver);
+      vow.outcomes.watch(xid, deadline.plus(vow.outcomeTimeout), (learned, hasFinished) -> {
+        hasUnfinishedBranches = !hasFinished;
+        recordVisibility(learned);
+        super.deliver(learned);
+      });
     }
   }
 

@@ -209,11 +209,11 @@ final class SharedBranches implements Session.Listener {
     }
 
     // The vote has no session, so that the agent gets the commit. Without a response, the entry stays for a repetition.
-    Verdict verdict = vote(command, shared.branch.takeVote().put("enlistment", enlistment));
+    Response response = vote(command, shared.branch.takeVote().put("enlistment", enlistment));
     remove(shared);
 
-    if (verdict == Verdict.ROLLED_BACK) {
-      shared.branch.onRolledBack();
+    if (response.verdict() == Verdict.ROLLED_BACK) {
+      shared.branch.onRolledBack(response);
       shared.branch.rollBackPrepared();
     }
   }
@@ -240,14 +240,14 @@ final class SharedBranches implements Session.Listener {
     }
   }
 
-  /** Returns the verdict. Throws if there is none, so that the coordinator repeats the command. */
-  private Verdict vote(Session.Command command, ObjectNode vote) {
+  /** Returns the response. Throws if it has no verdict, so that the coordinator repeats the command. */
+  private Response vote(Session.Command command, ObjectNode vote) {
     Request request = Request.post(command.xid(), "votes", vote);
-    Verdict verdict = vow.coordinator.send(request, Deadline.after(CALL_TIMEOUT)).verdict();
-    if (verdict == Verdict.NO_RESPONSE || verdict == Verdict.OVERLOADED) {
+    Response response = vow.coordinator.send(request, Deadline.after(CALL_TIMEOUT));
+    if (response.verdict() == Verdict.NO_RESPONSE || response.verdict() == Verdict.OVERLOADED) {
       throw new IllegalStateException("the vote was not delivered: " + request.lastFailure());
     }
-    return verdict;
+    return response;
   }
 
   /** A rollback could wait forever for a frozen database, whereas closing the socket never waits. */

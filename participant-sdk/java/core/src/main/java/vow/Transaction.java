@@ -1,6 +1,7 @@
 package vow;
 
 import static java.lang.System.Logger.Level.ERROR;
+import static java.lang.System.Logger.Level.WARNING;
 
 import jakarta.transaction.Status;
 import jakarta.transaction.Synchronization;
@@ -64,12 +65,14 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   volatile String xid; // null until it is needed
   volatile Deadline deadline; // null for a local transaction without a timeout
   volatile boolean isRollbackOnly;
+  boolean hasUnfinishedBranches; // after the wait for a commit
   SharedCall sharedCall; // null unless this is a request that continues shared branches
   Map<String, String> labels = Map.of();
 
   private volatile State state = State.ACTIVE;
   private final AtomicReference<VowException> failure = new AtomicReference<>();
   private volatile boolean isLocal;
+  private volatile boolean isVisible;
   private boolean expectsListener;
   private Future<?> timer;
 
@@ -103,6 +106,19 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   /** {@return whether another party decides the outcome, as for a called service or a saga step} */
   public boolean isJoined() {
     return true;
+  }
+
+  /**
+   * {@return whether the transaction has committed, and every read sees its changes} It is false if a database has not
+   * finished its part within 5 s of the commit. A called service learns it only if it has a callback.
+   *
+   * <pre>{@code
+   * Transaction transaction = vow.current().orElseThrow();
+   * transaction.afterCommit(() -> System.out.println(transaction.isVisible() ? "placed" : "being placed"));
+   * }</pre>
+   */
+  public boolean isVisible() {
+    return isVisible;
   }
 
   /**
@@ -285,6 +301,14 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     }
   }
 
+  /** Sets {@link #isVisible} before any callback runs, and warns of a commit that a read may still miss. */
+  final void recordVisibility(Outcome outcome) {
+    isVisible = outcome == Outcome.COMMITTED && !hasUnfinishedBranches;
+    if (outcome == Outcome.COMMITTED && !isVisible) {
+      Vow.LOG.log(WARNING, "'" + name() + "' has committed as " + xid + ", but its changes may not be visible yet");
+    }
+  }
+
   /** Completes the transaction, or rolls it back and throws. */
   final void commit() {
     try {
@@ -455,6 +479,8 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
         timer.cancel(false);
       }
     }
+
+    recordVisibility(outcome);
 
     int status = switch (outcome) {
       case COMMITTED -> Status.STATUS_COMMITTED;

@@ -113,7 +113,7 @@ public final class Vow implements AutoCloseable {
           "use at most 64 letters, digits and underscores; a name may also have dots and hyphens");
     }
 
-    var resource = new Resource(this, new Database(name, true, pool, schema));
+    var resource = new Resource(this, new Database(coordinator, name, true, pool, schema));
     if (resources.putIfAbsent(name, resource) != null) {
       throw Errors.BAD_OPTIONS.with(
           "the resource '" + name + "' is enlisted twice", "give each database one pool and one name");
@@ -127,7 +127,7 @@ public final class Vow implements AutoCloseable {
    * @hidden
    */
   public DataSource localResource(String name, DataSource pool) {
-    return new Resource(this, new Database(name, false, pool, null));
+    return new Resource(this, new Database(coordinator, name, false, pool, null));
   }
 
   /**

@@ -7,6 +7,7 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.Locale;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicReference;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
@@ -17,6 +18,7 @@ import org.springframework.web.bind.annotation.RequestBody;
 import org.springframework.web.bind.annotation.RestController;
 import vow.CallMode;
 import vow.FailurePredicate;
+import vow.Transaction;
 import vow.TransactionOptions;
 import vow.Vow;
 import vow.VowException;
@@ -74,14 +76,17 @@ public class Bank {
         .withRegistered(request.path("registered").asBoolean());
 
     try {
-      return Map.of("outcome", "committed", "xid", vow.run(options, () -> {
+      var attempt = new AtomicReference<Transaction>();
+      String xid = vow.run(options, () -> {
+        attempt.set(vow.current().orElseThrow());
         try {
           worker.run(work);
         } catch (Worker.CallFailed failed) {
           return ""; // The commit fails with the SDK's error for that call.
         }
-        return work.size() == 1 && work.has("xa") ? "" : vow.current().orElseThrow().xid();
-      }));
+        return work.size() == 1 && work.has("xa") ? "" : attempt.get().xid();
+      });
+      return Map.of("outcome", "committed", "xid", xid, "visible", attempt.get().isVisible());
     } catch (VowException error) {
       return Map.of("outcome", error.outcome().name().toLowerCase(Locale.ROOT), "code", error.code(),
           "remedy", error.remedy(), "message", error.getMessage(), "retryable", error.isRetryable());

@@ -244,11 +244,16 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
     }
   }
 
-  /** Returns a column of the first row, or null. */
-  final String query(String sql, int column) throws SQLException {
+  /** Returns the first row, which is empty if there is none. */
+  final List<String> queryRow(String sql) throws SQLException {
+    List<String> values = new ArrayList<>();
     try (Statement statement = connection.createStatement(); ResultSet rows = statement.executeQuery(sql)) {
-      return rows.next() ? rows.getString(column) : null;
+      int columns = rows.next() ? rows.getMetaData().getColumnCount() : 0;
+      for (int column = 1; column <= columns; column++) {
+        values.add(rows.getString(column));
+      }
     }
+    return values;
   }
 
   /** Returns the first column of all rows. */

@@ -7,14 +7,19 @@ import java.util.Map;
 import java.util.WeakHashMap;
 import javax.sql.DataSource;
 import vow.VowException;
+import vow.internal.Coordinator;
 import vow.internal.Errors;
 
 /** The application's pool, and what the SDK knows about its server. */
 public final class Database {
   public enum Product { POSTGRES, MYSQL, OTHER }
 
-  /** The facts that hold for the life of a connection. */
-  record Session(long tableId, String setting) {}
+  /** The facts that hold for the life of a connection. The table ID is 0 before the check, and MySQL has no role. */
+  record Session(long tableId, String setting, String role, boolean isSuperuser) {
+    Session withTableId(long id) {
+      return new Session(id, setting, role, isSuperuser);
+    }
+  }
 
   /**
    * The settings of a branch.
@@ -37,11 +42,13 @@ public final class Database {
   private final HolderKey holderKey = new HolderKey(this);
   private volatile Product product; // null before the first connection
 
-  /** By physical connection. */
+  final Coordinator coordinator;
+  /** The physical connections that the cluster has accepted. */
   final Map<Connection, Session> sessions = Collections.synchronizedMap(new WeakHashMap<>());
 
   /** The schema of Vow's tables may be null. */
-  public Database(String name, boolean isEnlisted, DataSource pool, String schema) {
+  public Database(Coordinator coordinator, String name, boolean isEnlisted, DataSource pool, String schema) {
+    this.coordinator = coordinator;
     this.name = name;
     this.isEnlisted = isEnlisted;
     this.pool = pool;

@@ -2,7 +2,9 @@ package vow.database;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.List;
 import vow.VowException;
+import vow.database.DatabaseCheck.Identity;
 import vow.internal.Errors;
 
 /** A branch on MySQL. Without an xid, it is the local transaction of a saga step. */
@@ -44,14 +46,19 @@ final class MysqlBranch extends XaBranch {
 
   @Override
   Database.Session readSession() throws SQLException {
-    String detachesOnPrepare = query("SHOW SESSION VARIABLES LIKE 'xa_detach_on_prepare'", 2);
+    List<String> row = queryRow("SHOW SESSION VARIABLES LIKE 'xa_detach_on_prepare'");
+    return new Database.Session(0, row.isEmpty() ? null : row.get(1), "", false);
+  }
+
+  @Override
+  Identity readIdentity(long cluster) throws SQLException {
     try {
-      return new Database.Session(readTableId(), detachesOnPrepare);
+      return queryIdentity("select /*+ SET_VAR(lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS + ") */", cluster);
     } catch (SQLException error) {
       if (number(error) != 1146) {
         throw error;
       }
-      return new Database.Session(0, detachesOnPrepare); // No agent has created the table.
+      return Identity.NONE; // No agent has created the table.
     }
   }
 

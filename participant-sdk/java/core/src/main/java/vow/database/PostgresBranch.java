@@ -3,7 +3,9 @@ package vow.database;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLWarning;
+import java.util.List;
 import vow.VowException;
+import vow.database.DatabaseCheck.Identity;
 import vow.internal.Errors;
 
 /** A branch on PostgreSQL. The driver sends the statements of one string, and its own BEGIN, in one round trip. */
@@ -11,6 +13,7 @@ final class PostgresBranch extends XaBranch {
   private static final String LIMIT_LOCK_WAITS = "set local lock_timeout = " + 1000 * LOCK_TIMEOUT_SECONDS;
   /** Fails if the application has swallowed an error, or has ended the transaction. */
   private static final String NONCE = "pg_catalog.current_setting('vow.nonce')::bigint";
+  private static final String RESET_ROLE = "set local session authorization default; set local role to default";
   private static final String TRANSACTION_ABORTED = "25P02";
 
   private SQLException abortingError; // the application's latest
@@ -57,17 +60,29 @@ final class PostgresBranch extends XaBranch {
 
   @Override
   Database.Session readSession() throws SQLException {
-    String durability = "remote_apply".equals(query("show synchronous_commit", 1)) ? "remote_apply" : "on";
+    execute(RESET_ROLE);
+    List<String> row = queryRow("select pg_catalog.current_setting('synchronous_commit'), rolname, rolsuper::text "
+        + "from pg_catalog.pg_roles where rolname = current_user");
 
+    String durability = row.get(0).equals("remote_apply") ? "remote_apply" : "on";
+    return new Database.Session(0, durability, row.get(1), row.get(2).equals("true"));
+  }
+
+  @Override
+  Identity readIdentity(long cluster) throws SQLException {
     // A local transaction needs neither the table nor the privilege.
-    String canRead = query("select pg_catalog.has_table_privilege(pg_catalog.to_regclass('"
-        + database.table("vow_branch") + "')::pg_catalog.oid, 'select')", 1);
-    return new Database.Session(canRead != null && canRead.startsWith("t") ? readTableId() : 0, durability);
+    String table = "pg_catalog.to_regclass('" + database.table("vow_branch") + "')::pg_catalog.oid";
+    if (!queryRow("select pg_catalog.has_table_privilege(" + table + ", 'select')::text").contains("true")) {
+      return Identity.NONE;
+    }
+
+    execute(LIMIT_LOCK_WAITS);
+    return queryIdentity("select", cluster);
   }
 
   @Override
   void sendPrepare(boolean hasMessagesWithoutXid) throws SQLException {
-    String work = "set constraints all immediate; set local session authorization default; set local role to default; ";
+    String work = "set constraints all immediate; " + RESET_ROLE + "; ";
     if (hasMessagesWithoutXid) {
       work += "update " + database.table("vow_outbox") + " set xid = '" + xid
           + "' where txid = pg_catalog.txid_current() and xid is null; ";
@@ -142,10 +157,10 @@ final class PostgresBranch extends XaBranch {
 
   private void sendBegin() throws SQLException {
     hadAutoCommit = connection.getAutoCommit();
-    loadSession();
 
     // With autocommit, the driver would reject large objects and savepoints, and would ignore the fetch size.
     connection.setAutoCommit(false);
+    loadSession();
 
     var sql = new StringBuilder();
     if (settings.isolation() != Connection.TRANSACTION_NONE) {

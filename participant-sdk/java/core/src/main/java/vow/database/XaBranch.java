@@ -7,9 +7,11 @@ import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
 import vow.VowException;
+import vow.database.DatabaseCheck.Identity;
 import vow.internal.Errors;
 import vow.internal.Json;
 import vow.internal.Names;
+import vow.internal.Response;
 
 /**
  * A branch that can be prepared: the database makes its work durable and keeps its locks, until some session commits or
@@ -29,6 +31,7 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
   final Names.Preparation preparation;
   String xid; // null until it is known
   Database.Session session;
+  private VowException checkFailure; // null unless the branch has begun on a connection that is not accepted
 
   /** True from the prepare until the vote, and again after the verdict rolled_back. */
   private boolean mayRollBackPrepared;
@@ -88,6 +91,9 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
   /** Writes the marker, prepares the branch, and releases the connection. After a failure, it must not vote. */
   public final void prepare(String transactionId, boolean hasMessagesWithoutXid) {
     xid = transactionId;
+    if (checkFailure != null) {
+      runOrDiscard(this::checkInBranch, this::checkError);
+    }
     requireRegistered();
 
     runOrDiscard(() -> sendPrepare(hasMessagesWithoutXid), this::prepareError);
@@ -109,9 +115,14 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
   }
 
   /** Records that the coordinator will never commit this branch. */
-  public final void onRolledBack() {
+  public final void onRolledBack(Response response) {
     mayRollBackPrepared |= hasVoted;
     hasVoted = false;
+
+    // The resource may have moved to another database.
+    if (response.text("reason").equals("resource_unserved")) {
+      database.sessions.clear();
+    }
   }
 
   /** Returns whether the coordinator may count this branch's vote. */
@@ -145,31 +156,46 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
   /** Returns a query for the names through which a read can have an effect, with an empty one if there is an effect. */
   abstract String hiddenEffectsQuery();
 
-  /** Queries the ID of Vow's tables and the server's setting that the prepare depends on, before the branch begins. */
+  /** Queries the server's setting and the role that the prepare depends on, before the branch begins. */
   abstract Database.Session readSession() throws SQLException;
 
+  /** Queries the table ID and the position. It fails instead of waiting for a locked table. */
+  abstract Identity readIdentity(long cluster) throws SQLException;
+
+  /** Checks the connection, unless the cluster has already accepted it. */
   final void loadSession() throws SQLException {
-    Connection physical = connection.unwrap(Connection.class);
-    session = database.sessions.get(physical);
+    session = database.sessions.get(connection.unwrap(Connection.class));
     if (session != null) {
       return;
     }
 
     session = readSession();
-    if (!connection.getAutoCommit()) {
-      // The queries have opened a transaction. A rollback would also revert the SETs with which the pool has
-      // initialized this connection.
-      connection.commit();
-    }
-    if (session.tableId() != 0) { // Otherwise an agent may still create the row.
-      database.sessions.put(physical, session);
+    endQueries();
+
+    try {
+      checkDatabase(cluster -> {
+        Identity identity = readIdentity(cluster);
+        endQueries();
+        return identity;
+      });
+    } catch (VowException error) {
+      // Work without an xid may commit locally, which needs neither the coordinator nor an agent.
+      if (xid != null || error.code().equals(Errors.DATABASE_REJECTED.code())) {
+        throw error;
+      }
+      checkFailure = error;
     }
   }
 
-  final long readTableId() throws SQLException {
-    String id = query("select nonce from " + database.table("vow_branch") + " where xid = '" + "0".repeat(40)
-        + "' and branch = 'id' limit 1", 1);
-    return id == null ? 0 : Long.parseLong(id);
+  /** {@code select} is that keyword, with any hint. */
+  final Identity queryIdentity(String select, long cluster) throws SQLException {
+    String rows = " from " + database.table("vow_branch") + " where xid = '" + "0".repeat(40) + "'";
+    String tableId = "select nonce" + rows + " and branch = 'id'";
+    String position = "select deadline" + rows + " and kind = 'position' and action = '" + database.name()
+        + "' and nonce = " + cluster;
+
+    List<String> row = queryRow(select + " coalesce((" + tableId + "), 0), coalesce((" + position + "), 0) limit 1");
+    return new Identity(Long.parseLong(row.get(0)), Long.parseLong(row.get(1)));
   }
 
   /** Returns the insert of the marker. It fails where no agent has registered the resource. */
@@ -195,6 +221,35 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
       case Connection.TRANSACTION_SERIALIZABLE -> "SERIALIZABLE";
       default -> "READ COMMITTED";
     };
+  }
+
+  private void checkDatabase(DatabaseCheck.IdentityReader reader) throws SQLException {
+    var check = new DatabaseCheck(database.coordinator, database.name(), xid != null);
+    DatabaseCheck.Result result = check.run(session, reader);
+
+    session = session.withTableId(result.tableId());
+    if (result.isFinal()) {
+      database.sessions.put(connection.unwrap(Connection.class), session);
+    }
+  }
+
+  /** Repeats the check of the begin. Only PostgreSQL prepares a branch that has begun without an xid. */
+  private void checkInBranch() throws SQLException {
+    // The snapshot of a stricter level has an old position.
+    if (!queryRow("show transaction_isolation").contains("read committed")) {
+      throw checkFailure;
+    }
+    checkDatabase(this::readIdentity);
+  }
+
+  /**
+   * Ends the transaction that a query has opened, and its snapshot. A rollback would also revert the SETs with which
+   * the pool has initialized this connection.
+   */
+  private void endQueries() throws SQLException {
+    if (!connection.getAutoCommit()) {
+      connection.commit();
+    }
   }
 
   /** A check fails for the same reasons as a prepare, but leaves nothing in doubt. */

@@ -91,6 +91,11 @@ public final class Coordinator {
     return response;
   }
 
+  /** Sends a request that the caller can do without. It makes no attempt during an outage. */
+  public Response sendUnlessFailing(Request request) {
+    return isFailing() ? Response.NONE : sendOnce(request);
+  }
+
   /** Returns whether a recent attempt has failed, with no response since. */
   public boolean isFailing() {
     return currentOutage() != null;
@@ -124,8 +129,12 @@ public final class Coordinator {
     }
 
     route.compareAndSet(position, (position + 1) % routeCount()); // Otherwise another caller has moved on.
+
+    // A commit waits for a frozen leader for longer than the coordinator timeout. If that time counted as an outage,
+    // first requests would fail immediately, although another node has long been the leader.
+    Deadline downSince = start.orLater(Deadline.after(CALL_TIMEOUT.negated()));
     Outage earlier = currentOutage();
-    Deadline failsFrom = earlier == null ? start.plus(coordinatorTimeout) : earlier.failsFrom();
+    Deadline failsFrom = earlier == null ? downSince.plus(coordinatorTimeout) : earlier.failsFrom();
     outage = new Outage(failsFrom, Deadline.after(coordinatorTimeout), request.lastFailure);
     return response;
   }

@@ -16,6 +16,10 @@ public record Deadline(long nanoTime) {
     return nanoTime - other.nanoTime <= 0 ? this : other;
   }
 
+  public Deadline orLater(Deadline other) {
+    return nanoTime - other.nanoTime >= 0 ? this : other;
+  }
+
   public boolean hasPassed() {
     return nanoTime - System.nanoTime() <= 0;
   }

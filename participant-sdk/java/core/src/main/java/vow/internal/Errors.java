@@ -167,12 +167,18 @@ public final class Errors {
   public static final ErrorTemplate POSTGRES_PREPARE_DISABLED = new ErrorTemplate("VOW-5110", "misuse", ROLLED_BACK, false,
         "preparing {} failed: prepared transactions are disabled (max_prepared_transactions = 0)",
         "set max_prepared_transactions to at least max_connections in postgresql.conf, or in the parameter group or flags of a managed service, and restart the server");
+  public static final ErrorTemplate ROLE_REJECTED = new ErrorTemplate("VOW-5112", "misuse", ROLLED_BACK, false,
+        "cannot begin a branch in '{}': {}",
+        "see `vow explain VOW-5112`");
   public static final ErrorTemplate POSTGRES_TOO_MANY_PREPARED = new ErrorTemplate("VOW-5114", "error", ROLLED_BACK, true,
         "preparing {} failed, and its work is rolled back: too many prepared transactions ({})",
         "raise max_prepared_transactions to at least max_connections and restart the server; check pg_prepared_xacts for orphaned transactions");
   public static final ErrorTemplate POSTGRES_CANNOT_BE_PREPARED = new ErrorTemplate("VOW-5161", "misuse", ROLLED_BACK, false,
         "preparing {} failed, and its work is rolled back: {}",
         "{}");
+  public static final ErrorTemplate DATABASE_REJECTED = new ErrorTemplate("VOW-5170", "misuse", ROLLED_BACK, false,
+        "the cluster rejects the database of '{}': {}",
+        "see `vow explain VOW-5170`");
   public static final ErrorTemplate RESOURCE_NOT_REGISTERED = new ErrorTemplate("VOW-5175", "misuse", ROLLED_BACK, false,
         "cannot prepare {}: no agent has registered the resource {} in this database for cluster {}",
         "check the resource's name, and that `vow agent` serves it with the same database and cluster; the agent's log says why it rejects a database");

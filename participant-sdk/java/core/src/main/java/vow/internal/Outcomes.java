@@ -4,7 +4,6 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import java.time.Duration;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
-import java.util.function.Consumer;
 import vow.Outcome;
 
 /** Polls the outcomes of transactions that this process has joined, for their callbacks. */
@@ -16,6 +15,10 @@ public final class Outcomes {
 
   private final Coordinator coordinator;
   private final ScheduledThreadPoolExecutor executor = Timers.create("vow-callbacks", 8);
+
+  public interface Listener {
+    void accept(Outcome outcome, boolean hasFinished);
+  }
 
   public Outcomes(Coordinator coordinator) {
     this.coordinator = coordinator;
@@ -30,7 +33,7 @@ public final class Outcomes {
   }
 
   /** Passes the outcome to the listener, on another thread. It is unknown if there is none by {@code until}. */
-  public void watch(String xid, Deadline until, Consumer<Outcome> listener) {
+  public void watch(String xid, Deadline until, Listener listener) {
     schedule(new Watch(xid, until, listener, Outcome.UNKNOWN), INITIAL_BACKOFF_MILLIS);
   }
 
@@ -43,7 +46,7 @@ public final class Outcomes {
   }
 
   /** {@code known} is the outcome so far. */
-  private record Watch(String xid, Deadline until, Consumer<Outcome> listener, Outcome known) {}
+  private record Watch(String xid, Deadline until, Listener listener, Outcome known) {}
 
   private long pending() {
     return executor.getQueue().size() + executor.getActiveCount();
@@ -58,12 +61,12 @@ public final class Outcomes {
     Outcome outcome = of(response);
 
     if (outcome == Outcome.ROLLED_BACK || outcome == Outcome.COMMITTED && !response.hasUnfinishedBranches()) {
-      watch.listener().accept(outcome);
+      watch.listener().accept(outcome, true);
     } else if (outcome == Outcome.COMMITTED && watch.known() != outcome) {
       schedule(
           new Watch(watch.xid(), Deadline.after(WAIT_FINISHED), watch.listener(), outcome), INITIAL_BACKOFF_MILLIS);
     } else if (watch.until().hasPassed()) {
-      watch.listener().accept(watch.known());
+      watch.listener().accept(watch.known(), false);
     } else {
       schedule(watch, nextDelayMillis);
     }

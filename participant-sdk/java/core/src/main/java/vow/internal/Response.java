@@ -36,7 +36,7 @@ public record Response(Verdict verdict, JsonNode body) {
       return NONE;
     }
 
-    var rejection = Json.object().set("message", body.get("message"));
+    var rejection = Json.object().put("status", status).set("message", body.get("message"));
     if (body.get("code").asText().equals("overloaded")) {
       return new Response(Verdict.OVERLOADED, rejection);
     }
@@ -48,6 +48,10 @@ public record Response(Verdict verdict, JsonNode body) {
 
   public String text(String field) {
     return body.path(field).asText();
+  }
+
+  public boolean isNotFound() {
+    return body.path("status").asInt() == 404;
   }
 
   public boolean hasUnfinishedBranches() {

@@ -43,12 +43,16 @@ public final class Session {
     this.executor = executor;
   }
 
-  public static Request openRequest() {
+  /** Returns the name under which the cluster shows this process. */
+  public static String processName() {
     String host = System.getenv().getOrDefault("HOSTNAME", "");
     String defaultName = "java/" + ProcessHandle.current().pid() + (host.isEmpty() ? "" : "@" + host);
     String name = System.getenv().getOrDefault("VOW_PROCESS", "");
-    return Request.post(
-        "/v1/sessions", Json.object().put("process", Names.truncate(name.isEmpty() ? defaultName : name, 256)));
+    return Names.truncate(name.isEmpty() ? defaultName : name, 256);
+  }
+
+  public static Request openRequest() {
+    return Request.post("/v1/sessions", Json.object().put("process", processName()));
   }
 
   /** Begins to poll the session that {@link #openRequest} has opened. */

@@ -20,6 +20,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.DisabledIfEnvironmentVariable;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.springframework.beans.factory.annotation.Autowired;
@@ -35,6 +36,8 @@ import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.support.DefaultTransactionDefinition;
 import org.springframework.web.context.request.RequestContextHolder;
 import org.springframework.web.context.request.ServletRequestAttributes;
+import vow.Transaction;
+import vow.TransactionOptions;
 import vow.Work;
 
 /** Spring's own features and ordinary mistakes, in an initiator and in a called service. */
@@ -137,6 +140,46 @@ class TransactionsTest extends ShopTest {
     });
 
     eventually(() -> assertThat(seen).containsExactly(List.of("own"), List.of("own")));
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void listenerLearnsThatTheCommitIsVisible(Role role) throws Exception {
+    List<Boolean> seen = new CopyOnWriteArrayList<>();
+    methods.distributed(as(role, () -> {
+      insert("own");
+      insertStock("stock");
+
+      Transaction transaction = vow.current().orElseThrow();
+      Runnable listener = () -> seen.add(transaction.isVisible());
+      listener.run();
+      events.publishEvent(listener);
+    }));
+
+    eventually(() -> assertThat(seen).containsExactly(false, true));
+  }
+
+  /** A scan takes branches that are 3 s old, and recurs within 7.5 s. */
+  @ParameterizedTest
+  @EnumSource
+  @DisabledIfEnvironmentVariable(named = "VOW_QUICK", matches = ".*")
+  void preparedBranchSurvivesTheSlowPrepareOfAnother(Role role) throws Exception {
+    var options = TransactionOptions.named("slow").withTimeout(Duration.ofSeconds(30));
+    withDeferredTrigger("perform pg_sleep(12)", () -> vow.run(options, () -> {
+      as(role, this::insertIntoBoth).run();
+      return null;
+    }));
+
+    assertThat(committed()).containsExactly("own");
+    assertThat(committedStock()).containsExactly("stock");
+  }
+
+  @Test
+  void earlyVoteIsRolledBackAfterAnotherPrepareHasFailed() throws Exception {
+    withDeferredTrigger("perform pg_sleep(1.5); raise 'too late'", () -> {
+      assertFails("too late", this::insertIntoBoth);
+      assertThat(ORDERS.queryForList("select gid from pg_prepared_xacts")).isEmpty();
+    });
   }
 
   @ParameterizedTest
@@ -417,6 +460,25 @@ class TransactionsTest extends ShopTest {
 
   private Work.Action<Exception> as(Role role, Work.Action<Exception> work) {
     return role == Role.INITIATOR ? work : () -> call(work);
+  }
+
+  private void insertIntoBoth() {
+    insert("own");
+    insertStock("stock");
+  }
+
+  /** Runs the test with a trigger that executes these statements when a branch on the stock prepares. */
+  private static void withDeferredTrigger(String statements, Work.Action<Exception> test) throws Exception {
+    assumeTrue(Servers.IS_POSTGRES);
+    STOCK.execute("create function slow() returns trigger language plpgsql as $$ begin " + statements
+        + "; return null; end $$");
+    STOCK.execute(
+        "create constraint trigger slow after insert on item initially deferred for each row execute function slow()");
+    try {
+      test.run();
+    } finally {
+      STOCK.execute("drop function slow cascade");
+    }
   }
 
   private static void insertThrough(Connection connection) {
