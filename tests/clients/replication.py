@@ -48,6 +48,9 @@ class Pair:
     def create(self, database, options=""):
         self.primary.create(database, options)
 
+    def copy_tables(self, source, target):
+        self.primary.copy_tables(source, target)
+
     def prepared_branches(self):
         return self.primary.prepared_branches()
 
@@ -103,6 +106,12 @@ class Pair:
         stale = self.primary.new_standby()
         stale.stop_receiving()
         return stale
+
+    def independent_copy(self):
+        """Returns a writable server with the primary's data and prepared branches, like one from a disk snapshot."""
+        server = self.stale_standby()
+        server.become_independent()
+        return server
 
     def fail_over_to(self, stale):
         """Promotes a `stale_standby`, which loses all later writes."""
@@ -209,6 +218,13 @@ class PostgresMember(Postgres):
         assert self.query("postgres", "SELECT pg_promote()") == ["t"], f"the promotion failed; see {self.process.log}"
         self._configure("fsync = on")
 
+    def become_independent(self):
+        """Promotes a stopped standby without letting it catch up. Its writes wait for no standby."""
+        (self.data / "standby.signal").unlink()
+        self._flags = [flag for flag in self._flags if flag not in self.replication_flags]
+        self.start(self.data)
+        self._configure("fsync = on")
+
     def _configure(self, setting):
         self.query("postgres", f"ALTER SYSTEM SET {setting}")
         self.query("postgres", "SELECT pg_reload_conf()")
@@ -262,6 +278,9 @@ class SemiSynchronous:
         self.stop_receiving()
         wait_until(f"the standby has applied its log; see {self.process.log}", self._has_applied_log)
         self.query("mysql", f"STOP REPLICA; RESET REPLICA ALL; SET GLOBAL {self._primary_prefix}_enabled = ON")
+
+    def become_independent(self):
+        self.query("mysql", "STOP REPLICA; RESET REPLICA ALL")
 
     def _sessions(self, condition):
         return self.query("mysql", f"SELECT id FROM information_schema.processlist WHERE {condition}")

@@ -177,6 +177,12 @@ class Postgres(Server):
         """Returns the values of all rows as one list of strings."""
         return output_of(self._psql, "-XqAt", "-F ", self.url(database), "-c", sql).split()
 
+    def copy_tables(self, source, target, target_server=None):
+        """Replaces the tables of one database with those of another, in one transaction."""
+        with tempfile.NamedTemporaryFile() as dump:
+            output_of(self._binaries / "pg_dump", "--clean", "--if-exists", f"--file={dump.name}", self.url(source))
+            output_of(self._psql, "-Xq1", "-v", "ON_ERROR_STOP=1", f"--file={dump.name}", (target_server or self).url(target))
+
     def prepared_branches(self):
         return self.query("postgres", "SELECT gid FROM pg_prepared_xacts")
 
@@ -222,6 +228,13 @@ class MysqlFamily(Server):
     def query(self, database, sql):
         """Returns the values of all rows as one list of strings."""
         return self._client("--skip-column-names", database, "-e", sql).split()
+
+    def copy_tables(self, source, target):
+        """Replaces the rows of one database with those of another, in one transaction."""
+        tables = self.query(source, "SHOW TABLES")
+        create = "".join(f"CREATE TABLE IF NOT EXISTS {table} LIKE {source}.{table};" for table in tables)
+        copy = "".join(f"DELETE FROM {table}; INSERT INTO {table} SELECT * FROM {source}.{table};" for table in tables)
+        self.query(target, f"{create} SET TRANSACTION ISOLATION LEVEL READ COMMITTED; BEGIN; {copy} COMMIT")
 
     def _client(self, *arguments):
         return output_of("mariadb", "--no-defaults", "--batch", "-h127.0.0.1", f"-P{self.port}", "-uroot", *arguments)

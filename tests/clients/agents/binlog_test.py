@@ -1,6 +1,5 @@
 """Tools that read the binary log are reported, whereas replicas and pt-online-schema-change are not."""
 import itertools
-import json
 import re
 import socket
 import struct
@@ -8,21 +7,18 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from agent import Agent
-from agents.fixture import AgentTest, create_tables, documented_grants, new_user, shared
+from agents.fixture import AgentTest, create_tables, doctor, documented_grants, new_user, shared
 from conformance.fixture import nightly
 from conformance.program import ACCOUNTS, BALANCE, Database
 from processes import ROOT, wait_until
 from replication import MariadbMember, MysqlMember
-from servers import VOW, Mariadb, Mysql, output_of
+from servers import DUMPER, Mariadb, Mysql
 
 WORKING_TABLES, UNKNOWN_READERS = "VOW-5147", "VOW-5148"
 
 
-def doctor(url, code, exit_codes=(0, 2)):
-    """Returns the result of one check of `vow doctor`."""
-    report = json.loads(output_of(VOW, "doctor", "--db", url, "--output=json", exit_codes=exit_codes))
-    [check] = [check for check in report["databases"][0]["checks"] if check["code"] == code]
-    return check
+def guard_tables(database):
+    return doctor(database.server.url(database.name), WORKING_TABLES, "--fix", "--guard-tables")
 
 
 def documented_url(database):
@@ -88,7 +84,7 @@ class WorkingTables(BinlogTest):
             other.query("CREATE TABLE _account_gho (id int)")
             for table in ("_account_new", "_account_old", "_account_del", "account_gho", "_accountgho"):
                 database.query(f"CREATE TABLE {table} (id int)")
-            self.assertEqual(doctor(database.url, WORKING_TABLES)["result"], "ok")
+            self.assertIn("no guard views", doctor(database.url, WORKING_TABLES)["message"])
 
             for table in ("_account_gho", "_account_ghc", "_account_chkpnt", "_spirit_checkpoint"):
                 database.query(f"CREATE TABLE {table} (id int)")
@@ -101,7 +97,7 @@ class WorkingTables(BinlogTest):
                 database.query(f"CREATE TABLE _{number}_gho (id int)")
             self.assertRegex(doctor(database.url, WORKING_TABLES, exit_codes=(1,))["message"], "_3_gho and 3 more$")
 
-    def test_status_is_critical_while_a_table_exists_and_branches_finish(self):
+    def test_status_is_critical_until_acknowledged_and_branches_finish(self):
         early, late = databases = Database(shared(Mysql)), Database(shared(Mariadb))
         urls = {database.name: documented_url(database)[1] for database in databases}
         early.query("CREATE TABLE _account_gho (id int)")
@@ -120,8 +116,22 @@ class WorkingTables(BinlogTest):
             self.assert_commits(database)
         self.assertEqual(agent.errors(), "")
 
+        def acknowledge(database):
+            self.cluster.vow("database", "acknowledge", database.name, "--reason=checked")
+
+        with self.assertRaisesRegex(OSError, "still has the working tables _account_gho"):
+            acknowledge(early)
+
+        # A cut-over removes the table too.
         for database in databases:
             database.query("DROP TABLE _account_gho")
+        wait_until("both findings name the former table", lambda: 2 == sum(
+            bool(re.search("has had .*_account_gho", finding["message"])) for finding in self.findings()), interval=0.3)
+        self.assert_metric("vow_unsafe_schema_change", early, 1)
+
+        acknowledge(early)
+        self.wait_for_findings("unsafe_schema_change", late)
+        acknowledge(late)
         self.wait_for_findings("unsafe_schema_change")
         self.assert_metric("vow_unsafe_schema_change", early, 0)
 
@@ -138,6 +148,70 @@ class WorkingTables(BinlogTest):
             agent = Agent(self.sandbox, self.cluster, {database.name: url})
             agent.wait_until_serving()
             self.wait_for_log(agent, WORKING_TABLES, "cannot be detected")
+
+
+class Guards(BinlogTest):
+    def test_missing_guard_is_a_warning_only_beside_others(self):
+        for server_type in (Mysql, Mariadb):
+            database = Database(shared(server_type))
+            create_tables(database)
+            check = doctor(database.url, WORKING_TABLES)
+            self.assertEqual(check["result"], "info")
+            self.assertIn("--guard-tables", check["remedy"])
+
+            self.assertEqual(guard_tables(database)["result"], "ok")
+            self.assertEqual(database.query("SELECT * FROM _account_gho, _vow_xa_gho"), [])
+            self.assertEqual(doctor(documented_url(database)[1], WORKING_TABLES)["result"], "ok")
+
+            database.query("CREATE TABLE `new ``one` (id int); CREATE TABLE _account_new (id int);"
+                           "CREATE VIEW report AS SELECT 1")
+            check = doctor(database.url, WORKING_TABLES, exit_codes=(2,))
+            self.assertRegex(check["message"], ": new `one$")
+            self.assertEqual(guard_tables(database)["result"], "ok")
+
+    def test_tools_cannot_create_their_working_tables(self):
+        # The two long names have the same guards.
+        long_name = "t" * 63
+        working_tables = ("_account_gho", "_account_chkpnt", "_spirit_checkpoint",
+                          f"_{long_name[:59]}_gho", f"_{long_name[:56]}_chkpnt")
+
+        for server_type in (Mysql, Mariadb):
+            database = Database(shared(server_type))
+            for table in (f"{long_name}1", f"{long_name}2", "é" * 30):
+                database.query(f"SET NAMES utf8mb4; CREATE TABLE {table} (id int)")
+            self.assertEqual(guard_tables(database)["result"], "ok")
+
+            for table in working_tables:
+                with self.assertRaisesRegex(OSError, "already exists"):
+                    database.query(f"DROP TABLE IF EXISTS {table}; CREATE TABLE {table} (id int)")
+            database.query("ALTER TABLE account ADD COLUMN note text")
+
+    def test_failure_to_create_a_guard_is_an_error(self):
+        database = Database(shared(Mysql))
+        check = doctor(documented_url(database)[1], WORKING_TABLES, "--guard-tables", exit_codes=(1,))
+        self.assertIn("CREATE VIEW", check["remedy"])
+
+    def test_agent_ignores_the_guards(self):
+        databases = Database(shared(Mysql)), Database(shared(Mariadb))
+        for database in databases:
+            guard_tables(database)
+            database.query("CREATE TABLE _other_gho (id int)")
+        self.agent(*databases)
+
+        for finding in self.wait_for_findings("unsafe_schema_change", *databases):
+            self.assertRegex(finding["message"], r": _other_gho\.$")
+
+    def test_dump_omits_only_the_guards(self):
+        database = Database(shared(Mariadb))
+        guard_tables(database)
+        database.query("CREATE VIEW _report_gho AS SELECT 1; CREATE TABLE shift (vow_guard int)")
+        self.agent(database)
+
+        directory = self.sandbox.directory() / "dump"
+        self.cluster.vow("dump", f"--db={database.name}={database.server.url(database.name, DUMPER)}", directory)
+        dump = (directory / f"{database.name}.sql").read_text()
+        self.assertEqual(re.findall(r"VIEW `(\w+)` AS select", dump), ["_report_gho"])
+        self.assertIn("CREATE TABLE `shift`", dump)
 
 
 class Readers(BinlogTest):
@@ -228,6 +302,7 @@ class OnlineSchemaChange(BinlogTest):
     def assert_totals_are_exact(self, server_type):
         database = Database(shared(server_type))
         database.query("ANALYZE TABLE account")  # Otherwise the tool copies all rows in one chunk.
+        guard_tables(database)
         agent = self.agent(database)
 
         # Copying takes more than 10 s, during which the agent searches several times.

@@ -24,6 +24,13 @@ def create_tables(database):
     output_of(VOW, "doctor", "--fix", "--db", database.url, exit_codes=(0, 2))
 
 
+def doctor(url, code, *flags, exit_codes=(0, 2)):
+    """Returns the result of one check of `vow doctor`."""
+    report = json.loads(output_of(VOW, "doctor", "--db", url, "--output=json", *flags, exit_codes=exit_codes))
+    [check] = [check for check in report["databases"][0]["checks"] if check["code"] == code]
+    return check
+
+
 def documented_grants(server, user):
     """Returns the statements of the guide for a server."""
     page = (ROOT / "docs/operate/agent.md").read_text()
@@ -44,13 +51,13 @@ def new_user(database):
 class Branch:
     """The only branch of a new transaction. It is prepared, and its work is its marker."""
 
-    def __init__(self, cluster, database, prologue=""):
+    def __init__(self, cluster, database, prologue="", timeout_s=TIMEOUT_S):
         self._cluster, self._database = cluster, database
-        self.xid = new_xid(cluster, TIMEOUT_S)
+        self.xid = new_xid(cluster, timeout_s)
         self.name = f"vow.{self.xid}.{BRANCH}.{base32(NONCE, 8)}"
 
         fields = int(self.xid, 32)
-        deadline = (fields >> 98) % 2**42 + 1000 * TIMEOUT_S
+        deadline = (fields >> 98) % 2**42 + 1000 * timeout_s
         key = f"{scope(fields >> 168, database.name)}, {deadline}, '{self.xid}', '{BRANCH}'"
         marker = f"INSERT INTO vow_xa VALUES ({key}, {NONCE}, 0)"
         if database.server.name == "postgres":
@@ -117,8 +124,8 @@ class AgentTest(unittest.TestCase):
         agent.wait_until_serving()
         return agent
 
-    def prepare(self, database, prologue=""):
-        branch = Branch(self.cluster, database, prologue)
+    def prepare(self, database, prologue="", timeout_s=TIMEOUT_S):
+        branch = Branch(self.cluster, database, prologue, timeout_s)
         self.addCleanup(branch.discard)
         return branch
 

@@ -4,7 +4,7 @@ import time
 
 from address import Address
 from agent import Agent
-from agents.fixture import AgentTest, create_tables, documented_grants, new_user, shared
+from agents.fixture import AgentTest, create_tables, doctor, documented_grants, new_user, shared
 from conformance.branches import new_xid, post, scope
 from conformance.fixture import nightly
 from conformance.program import Database
@@ -24,7 +24,7 @@ class WrongDatabase(AgentTest):
 
         for wrong in (Database(shared(Postgres)), Database(shared(Mysql))):
             agent = Agent(self.sandbox, self.cluster, {orders.name: wrong.url, stock.name: stock.url})
-            texts = ("VOW-5170", wrong.url, f"vow participants retire {orders.name}")
+            texts = ("VOW-5170", wrong.url, f"vow database adopt --db {orders.name}=URL")
             self.wait_for_error(agent, *texts)
             self.wait_for_log(agent, *texts)
             agent.wait_until_serving(stock.name)
@@ -136,12 +136,33 @@ class WrongDatabase(AgentTest):
         wait_until("the resource is withdrawn", lambda: not agent.announced_resources())
 
     def test_dropped_marker_table_is_a_finding(self):
-        database = Database(shared(Postgres))
-        self.agent(database)
+        databases = [Database(shared(server_type)) for server_type in (Postgres, Mysql, Mariadb)]
+        agent = self.agent(*databases)
 
-        database.query("DROP TABLE vow_xa")
+        for database in databases:
+            database.query("DROP TABLE vow_xa")
+        for database in databases:
+            self.wait_for_error(agent, database.url, "vow_xa has been dropped", "vow doctor --fix")
         wait_until("the scans fail", lambda: "vow_xa has been dropped" in
                    self.cluster.vow("status", exit_codes=(0, 1, 2)), interval=0.5)
+
+        for database in databases:
+            create_tables(database)
+        agent.wait_until_serving()
+        self.assert_commits(databases[0])
+
+    def test_locked_marker_table_does_not_delay_the_checks(self):
+        def count_checks():
+            return int(*database.query("SELECT deadline FROM vow_branch WHERE branch = 'id'"))
+
+        database = Database(shared(Postgres))
+        agent = self.agent(database)
+        branch = self.prepare(database, "LOCK TABLE vow_xa;").vote()
+
+        before = count_checks()
+        wait_until("the agent has checked the database", lambda: count_checks() > before + 6, interval=0.3)
+        self.assertEqual(agent.errors(), "")
+        self.assertTrue(branch.is_prepared())
 
     @nightly
     def test_dropped_expiry_table_is_a_finding(self):
@@ -166,6 +187,7 @@ class WrongDatabase(AgentTest):
         primary.query("CREATE PUBLICATION everything FOR TABLE vow_branch")
         replica.query(f"CREATE SUBSCRIPTION copy CONNECTION '{server.url(primary.name)}' PUBLICATION everything")
         self.addCleanup(replica.query, "DROP SUBSCRIPTION copy")
+        self.assertRegex(doctor(replica.url, "VOW-5146", exit_codes=(2,))["message"], "blue/green.*: subscription copy$")
 
         agent = Agent(self.sandbox, self.cluster, {primary.name: replica.url})
         self.wait_for_error(agent, "VOW-5133", replica.url, "allow_replica")
@@ -234,6 +256,50 @@ class WrongDatabase(AgentTest):
 
         address.lead_to(primary.port)
         agent.wait_until_serving()
+
+
+class Warnings(AgentTest):
+    """`vow doctor` warns, and the agent serves."""
+
+    GRANTS, REPLICATION = "VOW-5110", "VOW-5146"
+
+    def setUp(self):
+        super().setUp()
+        self.database = Database(shared(Postgres))
+        create_tables(self.database)
+
+    def assert_warns_and_serves(self, code, message):
+        check = doctor(self.database.url, code, exit_codes=(2,))
+        self.assertRegex(check["message"], message)
+
+        agent = self.agent(self.database)
+        self.wait_for_log(agent, code, check["message"])
+        self.assert_commits(self.database)
+        return check
+
+    def test_write_grants_to_anonymous_roles(self):
+        self.database.query("CREATE ROLE anon; CREATE ROLE authenticated;"
+                            "GRANT SELECT ON vow_xa TO PUBLIC, anon; GRANT ALL ON account TO PUBLIC, anon")
+        self.addCleanup(self.database.query, "DROP OWNED BY anon, authenticated; DROP ROLE anon, authenticated")
+        self.assertEqual(doctor(self.database.url, self.GRANTS)["result"], "ok")
+
+        self.database.query("GRANT UPDATE (state) ON vow_branch TO anon")
+        self.assertRegex(doctor(self.database.url, self.GRANTS)["message"], "because anon may write vow_branch$")
+
+        self.database.query("GRANT INSERT ON vow_outbox TO PUBLIC")
+        check = self.assert_warns_and_serves(self.GRANTS, "anon, authenticated, public may write vow_branch, vow_outbox$")
+
+        self.database.query(check["remedy"].partition("run: ")[2])
+        self.assertEqual(doctor(self.database.url, self.GRANTS)["result"], "ok")
+
+    def test_logical_replication_of_vows_tables(self):
+        self.database.query("CREATE PUBLICATION capture FOR TABLE account, vow_outbox")
+        self.assertEqual(doctor(self.database.url, self.REPLICATION)["result"], "ok")
+
+        self.database.query("CREATE PUBLICATION everything FOR ALL TABLES; CREATE PUBLICATION listed FOR TABLE vow_xa;"
+                            "CREATE PUBLICATION whole_schema FOR TABLES IN SCHEMA public")
+        self.assert_warns_and_serves(
+            self.REPLICATION, "blue/green.*: publication everything, publication listed, publication whole_schema$")
 
 
 class Privileges(AgentTest):

@@ -8,14 +8,16 @@ from chaos.nemesis import STALL_SECONDS
 from chaos.system import describe
 from processes import wait_until
 
-# The errors that tell an operator to repair a branch or a step.
-ALARMS = re.compile(rb"VOW-(?:5016|5017|5033|5037|5222|5223)")
+# The errors that tell an operator to repair a branch or a step, or that reject a database.
+ALARMS = re.compile(rb"VOW-(?:5016|5017|5033|5037|5222|5223)|is connected to (?:a copy|another database|a database of)")
 # The checkers whose violations recovery removes. A workload may have its own checker under one of these names.
 TRANSIENT = ("unfinished", "prepared", "outboxes", "findings")
 
 
 def wait_until_settled(checkers, system, history, options):
     """Gives recovery its time. The checkers report whatever remains."""
+    if system.strays:
+        system.strays.stop()  # Their findings are true.
     transient = [checker for checker in checkers if checker.__name__ in TRANSIENT]
 
     def is_settled():

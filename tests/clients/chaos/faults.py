@@ -75,6 +75,14 @@ class AgentFault(Fault):
         return {name: name for name in AGENT_NAMES}  # Not the processes, which a failover can replace.
 
 
+class StrayFault(Fault):
+    def applies_to(self, options):
+        return options.agents and options.workload == "bank" and "patroni" not in options.databases
+
+    def targets(self, system, options):
+        return {describe(service): service for server in system.agent_servers() for service in system.services_on(server)}
+
+
 class PipelineFault(Fault):
     def applies_to(self, options):
         return options.workload in ("messages", "upgrade")
@@ -176,6 +184,14 @@ def kill_agent(system, name, chooser):
 def pause_agent(system, name, chooser):
     with system.agents.by_name[name].process.paused():
         time.sleep(chooser.uniform(1, 5))
+
+
+def start_stray_agent(system, service, chooser):
+    system.strays.start_agent(service)
+
+
+def start_stray_service(system, service, chooser):
+    system.strays.start_service(service, chooser.choice([other for other in system.services if other is not service]))
 
 
 def kill_leader(system, cluster, chooser):
@@ -285,6 +301,8 @@ FAULTS = (
     LongServiceFault("service_down", leave_service_down),
     AgentFault("agent_kill", kill_agent),
     AgentFault("agent_pause", pause_agent),
+    StrayFault("stray_agent", start_stray_agent),
+    StrayFault("stray_service", start_stray_service),
     Fault("leader_kill", kill_leader),
     *(PartitionFault(name, partition) for name in SHAPES),
     PipelineFault("relay_kill", kill_relay),

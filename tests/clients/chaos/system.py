@@ -27,7 +27,7 @@ class System:
         self.sandbox = sandbox
         self.services = []
         self.further_processes = {}  # by service, in the workload `upgrade`
-        self.agents = None  # set with --agents
+        self.agents = self.strays = None  # set with --agents
         self.pipeline = None  # the relays and the broker of the workload `messages`
         self.strike = None  # the function with which the workload `disaster` destroys and restores the cluster
         self.memory_limit = MemoryLimit(sandbox, options.memory_limit << 20) if options.memory_limit else None

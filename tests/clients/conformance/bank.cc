@@ -328,12 +328,14 @@ class Bank {
     const bool is_single_branch = work->size() == 1 && work->has("xa");
 
     std::string xid;
+    bool is_visible = false;
     client_.run("transfer", options, [&](vow::tx& tx) {
+      tx.after_commit([&] { is_visible = tx.visible(); });
       if (!is_single_branch) xid = tx.xid();  // Asking for the xid rules out a one-phase commit.
       Sessions sessions;
       perform(tx, *work, sessions);
     });
-    return to_json({{"outcome", "committed"}, {"xid", xid}});
+    return to_json({{"outcome", "committed"}, {"xid", xid}, {"visible", is_visible}});
   }
 
   std::string lock(const Object& request) {

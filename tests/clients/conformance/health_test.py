@@ -111,8 +111,8 @@ class AllLanguages(ConformanceTest):
             branch.roll_back()
 
     def assert_table_changed(self, bank):
-        for finding in await_findings(bank, "barrier_table_changed"):
-            self.assertTrue(finding["critical"], finding)
+        for finding in await_findings(bank, "database_mismatch"):
+            self.assertIn("dropped or emptied", finding["message"])
 
     def assert_commit_clears_findings(self, bank, mode):
         self.assert_outcome(bank.transfer(mode).run(attempts=12), "committed")

@@ -50,6 +50,22 @@ class Database:
     def query(self, sql):
         return self.server.query(self.name, sql)
 
+    def copy(self):
+        """Returns another database on the same server, with the committed rows of all tables."""
+        copy = Database(self.server)
+        self.server.copy_tables(self.name, copy.name)
+        return copy
+
+    def position(self):
+        """Returns the latest position that an agent has stored, or 0."""
+        return int(*self.query("SELECT coalesce(max(deadline), 0) FROM vow_branch WHERE kind = 'position'"))
+
+    def wait_for_positions(self, count=2):
+        """Waits until agents have stored more positions. The leader knows all of them but the last."""
+        for _ in range(count):
+            earlier = self.position()
+            wait_until("an agent stores a position", lambda earlier=earlier: self.position() > earlier, interval=0.2)
+
     def effects(self):
         """Returns the sorted effects of each transfer."""
         values, found = self.query("SELECT transfer, effect FROM entry ORDER BY effect"), {}

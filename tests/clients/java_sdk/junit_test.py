@@ -25,6 +25,8 @@ class JavaSdk(unittest.TestCase):
         for database in ("orders", "stock"):
             server.create(database)
             server.query(database, "CREATE TABLE item (name varchar(40) PRIMARY KEY, quantity int NOT NULL)")
+            if server_type is Postgres:
+                server.query(database, f"GRANT TRIGGER ON item TO {SERVICE}")
             environment[f"{database.upper()}_DATABASE"] = server.url(database, SERVICE)
 
         # The phase `test` leaves the archives alone, which the conformance program may be reading.

@@ -58,6 +58,8 @@ class TypescriptSdk(unittest.TestCase):
             server = server_type(self.sandbox, durable=True)
             server.create("shop")
             server.query("shop", "CREATE TABLE item (name varchar(40) PRIMARY KEY, quantity int NOT NULL)")
+            if server_type is Postgres:
+                server.query("shop", f"GRANT TRIGGER ON item TO {SERVICE}")
             self.environment[f"{server.name.upper()}_URL"] = server.url("shop", SERVICE)
 
     def test_format(self):

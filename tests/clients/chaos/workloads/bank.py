@@ -9,6 +9,7 @@ from chaos.checkers import CHECKERS
 from chaos.history import Operation
 from chaos.lock_time import lock_time, longest_prepared
 from chaos.nemesis import inject_faults
+from chaos.strays import Strays
 from chaos.system import System, describe
 from conformance.program import ACCOUNTS, Database, Program
 from conformance.sdks import JAVA, PYTHON, STATELESS_SDKS, TYPESCRIPT
@@ -56,7 +57,8 @@ class Bank:
         if options.agents:
             settings = retentions.AGENT_SETTINGS if options.short_retentions else {}
             system.agents = Agents(system, self._environment, settings)
-            self.checkers += (lock_time,)
+            system.strays = Strays(system, self._environment)
+            self.checkers += (lock_time, system.strays.strays)
 
     def next_operation(self, chooser):
         services = self._choose_participants(chooser, self._services)

@@ -64,7 +64,7 @@ class DeadService(ContainmentTest):
 
             Program(bank.sandbox, self.sdk, bank.cluster, right, {"BANK_NAME": name, "BANK_XA_ONLY": "1"})
             wait_until("the agent is rejected", lambda: "VOW-5170" in misplaced.errors(), interval=0.3)
-            self.assertEqual(resources_with(bank, "barrier_table_changed"), set())
+            self.assertNotIn("has worked in", bank.cluster.vow("status", exit_codes=(0, 1, 2)))
 
             misplaced.process.kill()
             start_agent(bank, name, right)

@@ -84,6 +84,14 @@ class EndpointMistakesPython(ConformanceTest):
         self.check("/charge", "--expect=402", data=TOO_MUCH).expect(PASSED)
         self.check("/charge?always-200", "--expect=402", data=TOO_MUCH).expect(FAILED, status="200 instead of 402")
 
+    def test_refusal_does_not_show_that_the_service_can_commit(self):
+        report = output_of(*self.command("/charge", "--expect=402", data=TOO_MUCH))
+        self.assertRegex(report, r"without its agent. Check a successful request too.\s+Verdict: passed")
+
+    def test_error_of_the_sdk_is_no_refusal(self):
+        report = check(self.cluster, f"http://{self.address}/charge", [self.database.url], AFFORDABLE, "--expect=403")
+        report.expect(FAILED, status="because of an error of Vow")
+
     def test_refusal_that_leaves_a_row(self):
         report = self.check("/thread", "--expect=402", data=TOO_MUCH).expect(FAILED, before_rollback="another thread")
         self.assertEqual(report.tables("before_rollback"), {"entry": (1, 0, 0)})

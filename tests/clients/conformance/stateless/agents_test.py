@@ -3,6 +3,8 @@ import functools
 
 from conformance.branches import Branch
 from conformance.calls import Journal
+from conformance.endpoint.banks_test import TRANSFER, check_work
+from conformance.endpoint.fixture import FAILED
 from conformance.fixture import (SHORT_TIMEOUT_MS, background, nightly, on_each_database, on_postgres, servers,
                                  with_fault)
 from conformance.pairs import borrowed_pair
@@ -12,7 +14,6 @@ from conformance.stateless.scenarios import (StatelessTest, await_agents, await_
                                              for_each_stateless_sdk, kill_agent, probes, restart_agent)
 from conformance.transfers import MESSAGES
 from processes import wait_until
-from servers import VOW, output_of
 
 # A scan takes no branch that is younger than 3 s, so only a command or the participant itself meets this limit.
 WITHOUT_A_SCAN_S = 2
@@ -70,6 +71,16 @@ class Agents(StatelessTest):
             await_no_prepared_branch(victim, WITHOUT_A_SCAN_S)
             restart_agent(bank, victim)
 
+    @on_postgres
+    def test_endpoint_check_does_not_take_a_missing_agent_for_a_refusal(self, bank, _, service):
+        never_served = Program(self.other_bank(service).sandbox, self.sdk, bank.cluster, service.database,
+                               {"BANK_NAME": f"{service.name}x"})
+        check_work(bank, never_served, {"xa": [TRANSFER]}, "--expect=500").expect(FAILED, status="VOW-5175")
+
+        kill_agent(bank, service)
+        check_work(bank, service, {"xa": [TRANSFER]}, "--expect=409").expect(FAILED, status="VOW-2129")
+        restart_agent(bank, service)
+
     @nightly
     @on_postgres
     def test_registered_vote_needs_an_agent_too(self, bank, _, service):
@@ -107,32 +118,19 @@ class Agents(StatelessTest):
         self.assert_outcome(with_fault(trap, bank.transfer("xa").run), "committed")
         restart_agent(bank, initiator)
 
-    def assert_not_registered(self, branch, program):
+    def assert_cannot_vote(self, branch, program, error_id="resource_not_registered"):
         error = branch.call(program)
         self.assertIsNotNone(error, "the branch has voted")
-        self.assert_catalog_error({"outcome": "rolled_back"} | error, "resource_not_registered")
+        self.assert_catalog_error({"outcome": "rolled_back"} | error, error_id)
         self.assertEqual(program.database.server.prepared_branches(), [])
 
     @on_each_database
-    def test_misspelled_name_or_other_database_fails_at_the_prepare(self, bank, initiator, service):
+    def test_misspelled_name_or_other_database_cannot_vote(self, bank, initiator, service):
         sandbox = self.other_bank(service).sandbox
-        for database, name in ((service.database, f"{service.name}x"), (initiator.database, service.name)):
+        for database, name, error_id in ((service.database, f"{service.name}x", "resource_not_registered"),
+                                         (initiator.database, service.name, "database_rejected")):
             program = Program(sandbox, self.sdk, bank.cluster, database, {"BANK_NAME": name})
-            self.assert_not_registered(Branch(bank, service), program)
-
-    @on_each_database
-    def test_former_database_of_a_resource_cannot_vote(self, bank, _, service):
-        former = Database(service.database.server)
-        output_of(VOW, "doctor", "--fix", "--db", former.url, exit_codes=(0, 2))
-        name, cluster_id, scope = service.database.query("SELECT name, cluster_id, scope FROM vow_resource")
-        former.query(f"INSERT INTO vow_resource (name, cluster_id, scope) VALUES ('{name}', {cluster_id}, {scope});"
-                     "INSERT INTO vow_branch (xid, branch, nonce, kind, action, state, created_at, deadline) "
-                     f"VALUES ('{'0' * 40}', 'id', 7, 'id', '', 'permanent', 0, 0)")
-
-        program = Program(self.other_bank(service).sandbox, self.sdk, bank.cluster, former, {"BANK_NAME": name})
-        error = Branch(bank, service).call(program)
-        self.assertEqual((error or {}).get("code"), "VOW-2129")
-        self.assertEqual(former.server.prepared_branches(), [])
+            self.assert_cannot_vote(Branch(bank, service), program, error_id)
 
     @nightly
     def test_other_server_fails_at_the_prepare(self):
@@ -142,13 +140,13 @@ class Agents(StatelessTest):
             service = bank.add(self.sdk, own)
             database = Database(servers().database(other))
             program = Program(bank.sandbox, self.sdk, bank.cluster, database, {"BANK_NAME": service.name})
-            self.assert_not_registered(Branch(bank, service), program)
+            self.assert_cannot_vote(Branch(bank, service), program)
 
     @nightly
     @on_each_database
     def test_other_cluster_fails_at_the_prepare(self, _, __, service):
         foreign = self.private_bank(service.database.server.name)
-        self.assert_not_registered(Branch(foreign, service), service)
+        self.assert_cannot_vote(Branch(foreign, service), service)
 
     @nightly
     @on_each_database

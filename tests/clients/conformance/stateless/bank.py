@@ -68,13 +68,13 @@ def run_work(work, transaction):
 def run_transaction(request):
     timeout = request["timeout_ms"] / 1000
     try:
-        xid = initiator.run(PARTICIPANT, functools.partial(run_work, request["work"]), timeout, request["attempts"],
-                            request.get("registered", False), outcome_timeout=timeout)
+        transaction = initiator.run(PARTICIPANT, functools.partial(run_work, request["work"]), timeout, request["attempts"],
+                                    request.get("registered", False), outcome_timeout=timeout)
     except VowError as error:
         return {"outcome": error.outcome, "code": error.code, "remedy": error.remedy, "message": str(error)}
     except Exception as error:
         return {"outcome": "rolled_back", "code": "", "remedy": "", "message": repr(error)}
-    return {"outcome": "committed", "xid": xid}
+    return {"outcome": "committed", "xid": transaction.xid or "", "visible": transaction.visible}
 
 
 def run_step(headers, request):

@@ -26,7 +26,7 @@ class Features(StatelessTest):
         response = bank.transfer("xa", [initiator]).run()
         initiator.network.heal()
 
-        self.assertEqual(response, {"outcome": "committed", "xid": ""})
+        self.assertEqual(response, {"outcome": "committed", "xid": "", "visible": True})
 
     @nightly
     @on_postgres
@@ -79,17 +79,16 @@ class Features(StatelessTest):
             program.network.filter = record
             return counts
 
-        # The pool checks an idle connection, and the SDK reads the table ID of a new one.
-        results = []
-        for _ in range(10):
+        def commit():
             counts = [count(program) for program in (initiator, service)]
             self.assert_outcome(bank.transfer("xa").run(), "committed")
-            results.append([(each["coordinator"], each["database"]) for each in counts])
+            return [(each["coordinator"], each["database"]) for each in counts]
+
+        # The pool checks an idle connection. The SDK checks a new one, and any in the first 5 s of the leader's term.
+        # Each branch has two statements of its own.
+        wait_until("a commit has the fewest round trips", lambda: commit() == [(2, 2 + 2), (1, 2 + 2)], 10)
         for program in (initiator, service):
             program.network.heal()
-
-        # Each branch has two statements of its own.
-        self.assertIn([(2, 2 + 2), (1, 2 + 2)], results)
 
     @nightly
     def test_tls_with_a_token_or_a_certificate(self):

@@ -30,7 +30,7 @@ def _interpret(status, body):
         rejection = {"verdict": "invalid", "code": "VOW-3004", "retryable": False, "remedy": "correct the request"}
     else:
         return None
-    return rejection | {"message": body["message"]}
+    return rejection | {"message": body["message"], "status": status}
 
 
 def _is_open(connection):
@@ -87,6 +87,13 @@ class Coordinator:
             raise fail("no_coordinator", name, "no node responds")
         return response
 
+    def optional_request(self, name, path, body):
+        """Like `first_request`, for work that can continue without a response, and so must not wait for an election."""
+        response = self._try_each_route(path, body) if self._failing_for() is None else None
+        if response is None:
+            raise fail("no_coordinator", name, "no node responds")
+        return response
+
     def require_contact(self, name, xid):
         """Raises `no_coordinator` if a branch that was prepared now could probably not vote."""
         if self._failing_for() is not None:
@@ -109,14 +116,17 @@ class Coordinator:
             return None
 
         try:
-            until = time.monotonic() + CALL_TIMEOUT
-            for _ in self._routes:
-                response = self._attempt(path, body)
-                if response is not None or time.monotonic() >= until:
-                    return response
-            return None
+            return self._try_each_route(path, body)
         finally:
             self._probing.release()
+
+    def _try_each_route(self, path, body):
+        until = time.monotonic() + CALL_TIMEOUT
+        for _ in self._routes:
+            response = self._attempt(path, body)
+            if response is not None or time.monotonic() >= until:
+                return response
+        return None
 
     def _attempt(self, path, body):
         start, position = time.monotonic(), self._position
@@ -128,7 +138,7 @@ class Coordinator:
                 return response
 
             if self._down_since is None or start - self._last_failure > COORDINATOR_TIMEOUT:
-                self._down_since = start
+                self._down_since = max(start, time.monotonic() - CALL_TIMEOUT)
             self._last_failure = time.monotonic()
             if self._position == position:  # Otherwise another caller has already moved on.
                 self._position = (position + 1) % len(self._routes)

@@ -11,22 +11,26 @@ import psycopg
 import pymysql
 
 from . import names
-from .errors import fail, from_mysql
+from .errors import VowError, fail, from_mysql, from_response
 
 CONNECT_TIMEOUT = 5
+PROCESS = f"reference/{os.getpid()}"
 DRIVER_ERRORS = (psycopg.Error, pymysql.Error)
 
 
 class Work:
     """A branch, or the local transaction of a step. Its socket is closed at the monotonic time `deadline`."""
 
-    def __init__(self, resource, url, path, deadline):
-        self.resource, self._url, self._deadline = resource, url, deadline
-        self.branch = names.branch_name(path, resource)
+    def __init__(self, participant, path, deadline):
+        self.resource, self._url, self._coordinator = participant.resource, participant.database_url, participant.coordinator
+        self._deadline = deadline
+        self.branch = names.branch_name(path, self.resource)
         self.nonce = 1 + secrets.randbelow(names.MAX_NONCE)
         self.xid = None
         self.table_id = None
         self.has_message_without_xid = False
+        self._role = {}  # the fields of the check
+        self._check_error = None  # the reason why the work has begun without an accepted connection
         self._resources = contextlib.ExitStack()
 
     @property
@@ -64,15 +68,52 @@ class Work:
         with contextlib.suppress(*DRIVER_ERRORS):
             self._connection.close()
 
-    def _read_table_id(self):
-        """Leaves the ID unset in a database without an agent, where a local commit is still possible."""
+    def _check_at_begin(self):
+        """Work without an xid may commit locally, which needs neither the coordinator nor an agent."""
         try:
-            row = self.execute(f"select nonce from vow_branch where xid = '{'0' * 40}' and branch = 'id' limit 1").fetchone()
+            self._check_database()
+        except VowError as error:
+            if self.xid or error.code == "VOW-5170":
+                raise
+            self._check_error = error
+
+    def _check_database(self):
+        """Sets the table ID, unless the database has none. Raises if the cluster does not accept the connection."""
+        request = {"resource": self.resource, "process": PROCESS, "is_stateless": True}
+        first = self._send_check(request)
+
+        # Read only now, because an earlier position would look like that of a copy.
+        table_id, position = map(int, self._read_identity(first.get("cluster_id", 0)))
+
+        if table_id and first:
+            found = {"table_id": table_id, "position": position}
+            second = self._send_check(request | self._role | {"expected": first["expected"], "found": found})
+            if "wrong_database" in second:
+                raise fail("database_rejected", self.resource, second["wrong_database"])
+            if "wrong_role" in second:
+                raise fail("role_rejected", self.resource, second["wrong_role"])
+        self.table_id = table_id
+
+    def _send_check(self, request):
+        """Returns an empty response for a cluster of release 0.2.0, which lacks the call."""
+        send = self._coordinator.first_request if self.xid else self._coordinator.optional_request
+        response = send(self.resource, "/v1/check-database", request)
+        if response.get("status") == 404:
+            return {}
+        if "verdict" in response:
+            raise from_response(response)
+        return response
+
+    def _read_identity(self, cluster):
+        """Returns the table ID and the position. Both are 0 in a database without an agent."""
+        rows = f"from vow_branch where xid = '{'0' * 40}'"
+        position = f"select deadline {rows} and kind = 'position' and action = '{self.resource}' and nonce = {cluster}"
+        try:
+            return self._select_briefly(f"coalesce((select nonce {rows} and branch = 'id'), 0), coalesce(({position}), 0)")
         except DRIVER_ERRORS as error:
             if not self._is_missing_table(error):
                 raise
-        else:
-            self.table_id = row and row[0]
+            return 0, 0
 
     def _marker_key(self):
         if not self.table_id:
@@ -88,6 +129,13 @@ class Work:
 
 def _sqlstate(error):
     return error.sqlstate or "08006"  # The driver's own errors mean that the connection is lost.
+
+
+def _last_row(cursor):
+    """Returns the row of the last of several statements."""
+    while cursor.nextset():
+        pass
+    return cursor.fetchone()
 
 
 class PostgresWork(Work):
@@ -110,7 +158,9 @@ class PostgresWork(Work):
     def begin(self):
         try:
             self._open(self._deadline)
-            self._read_table_id()
+            self._read_role()
+            self._check_at_begin()
+
             [setting] = self.execute("show synchronous_commit").fetchone()
             self._durable = "remote_apply" if setting == "remote_apply" else "on"
             self.execute(f"begin; set local lock_timeout = 2000; set local vow.nonce = '{self.nonce}'")
@@ -123,6 +173,9 @@ class PostgresWork(Work):
         return self.execute(sql, (consumer, message_id)).fetchone()[0] == 0
 
     def prepare(self):
+        if self._check_error:
+            self._check_in_branch()
+
         statements = ["set constraints all immediate; set local session authorization default; set local role to default"]
         if self.has_message_without_xid:
             statements.append(f"update vow_outbox set xid = '{self.xid}' "
@@ -147,6 +200,24 @@ class PostgresWork(Work):
     def _connect(self):
         connection = psycopg.connect(self._url, autocommit=True, prepare_threshold=None, connect_timeout=CONNECT_TIMEOUT)
         return connection, connection.fileno()
+
+    def _read_role(self):
+        cursor = self.execute("set local session authorization default; set local role to default; "
+                              "select rolname, rolsuper from pg_catalog.pg_roles where rolname = current_user")
+        role, is_superuser = _last_row(cursor)
+        self._role = {"role": role, "is_superuser": is_superuser}
+
+    def _select_briefly(self, columns):
+        return _last_row(self.execute(f"set local lock_timeout = 2000; select {columns}"))
+
+    def _check_in_branch(self):
+        try:
+            # The snapshot of a stricter level has an old position.
+            if self.execute("show transaction_isolation").fetchone() != ("read committed",):
+                raise self._check_error
+            self._check_database()
+        except psycopg.Error as error:
+            raise self._prepare_error(error) from error
 
     def _end_durably(self, statements, ending):
         sources = []
@@ -207,7 +278,7 @@ class MysqlWork(Work):
         """Begins a branch if there is an xid, and otherwise a local transaction."""
         try:
             self._open(self._deadline)
-            self._read_table_id()
+            self._check_at_begin()
             if self.xid and not self._detaches_on_prepare():
                 raise fail("xa_unsupported", self.resource, "a session without xa_detach_on_prepare")
 
@@ -252,6 +323,9 @@ class MysqlWork(Work):
                                      read_timeout=max(CONNECT_TIMEOUT, self._deadline - time.monotonic()))
         return connection, connection._sock.fileno()
 
+    def _select_briefly(self, columns):
+        return self.execute(f"select /*+ SET_VAR(lock_wait_timeout = 2) */ {columns} limit 1").fetchone()
+
     def _detaches_on_prepare(self):
         return self.execute("SHOW SESSION VARIABLES LIKE 'xa_detach_on_prepare'").fetchone() == ("xa_detach_on_prepare", "ON")
 
@@ -281,6 +355,6 @@ class MysqlWork(Work):
         return f"XA ROLLBACK {self._xa}"
 
 
-def new_work(resource, url, path, deadline):
-    kind = PostgresWork if url.startswith("postgresql:") else MysqlWork
-    return kind(resource, url, path, deadline)
+def new_work(participant, path, deadline):
+    kind = PostgresWork if participant.database_url.startswith("postgresql:") else MysqlWork
+    return kind(participant, path, deadline)

@@ -1,5 +1,6 @@
 """Begins a transaction, and commits it or rolls it back."""
 import contextlib
+import logging
 import random
 import time
 
@@ -11,7 +12,7 @@ WAIT_FINISHED_MS = 5000
 
 
 def run(participant, function, timeout, attempts=1, registered=False, outcome_timeout=30):
-    """Commits the work of `function(transaction)`. Returns the xid, which is empty after a local commit."""
+    """Commits the work of `function(transaction)`. Returns the transaction, without an xid after a local commit."""
     for attempt in range(1, attempts + 1):
         deadline, xid = time.monotonic() + timeout, None
         try:
@@ -41,7 +42,8 @@ class _Attempt:
             if transaction.error:
                 raise transaction.error
             if self._commit_locally():
-                return ""
+                transaction.xid, transaction.visible = None, True
+                return transaction
 
             transaction.prepare()
             if transaction.is_registered and transaction.work:
@@ -51,9 +53,13 @@ class _Attempt:
             self._roll_back(error)
             raise
 
-        if transaction.is_registered or transaction.preparations() or transaction.sagas:
-            self._commit()
-        return transaction.xid or ""
+        needs_commit = transaction.is_registered or transaction.preparations() or transaction.sagas
+        unfinished = self._commit() if needs_commit else 0
+
+        transaction.visible = unfinished == 0
+        if not transaction.visible:
+            logging.warning("'%s' has committed as %s, but its changes may not be visible yet", NAME, transaction.xid)
+        return transaction
 
     def _commit_locally(self):
         """Returns false if the transaction needs the coordinator. The application never sees the xid."""
@@ -74,13 +80,14 @@ class _Attempt:
             raise from_response(response)
 
     def _commit(self):
+        """Returns the number of branches that have not finished."""
         transaction = self._transaction
         transaction.require_xid()
         response = transaction.request("commit", self._commit_request(), transaction.deadline + self._outcome_timeout,
                                        repeat_on=["open"])
         verdict = response and response["verdict"]
         if verdict in ("committed", "nothing_to_commit"):
-            return
+            return response["unfinished"]
         if verdict == "forgotten":
             raise from_response(response)
 

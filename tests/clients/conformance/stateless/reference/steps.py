@@ -21,7 +21,7 @@ def serve_step(participant, headers, execute, compensate):
         return 400, {}, b""
 
     xid, branch, is_compensation, generation = parsed
-    work = new_work(participant.resource, participant.database_url, names.ROOT_PATH, time.monotonic() + TIMEOUT)
+    work = new_work(participant, names.ROOT_PATH, time.monotonic() + TIMEOUT)
     try:
         with contextlib.closing(work):
             work.begin()

@@ -29,6 +29,7 @@ class Transaction:
         self.calls = 0
         self.remote = []  # the preparations of called services
         self.sagas = []
+        self.visible = False  # true once all branches of the commit have finished
         self._may_roll_back_prepared = False
         self.may_have_voted = False  # and the verdict was not rolled_back
 
@@ -161,9 +162,8 @@ class Transaction:
 
     def _begin(self):
         self.require_time("begin")
-        work = new_work(self._participant.resource, self._participant.database_url, self._path, self.deadline)
-        if work.needs_xid_to_begin:
-            work.xid = self.require_xid()
+        work = new_work(self._participant, self._path, self.deadline)
+        work.xid = self.require_xid() if work.needs_xid_to_begin else self.xid
 
         try:
             work.begin()
