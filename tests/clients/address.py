@@ -1,4 +1,5 @@
 """The TCP proxy of the Python tests: a loopback port that leads to changing servers, and that can fail in many ways."""
+import _thread
 import collections
 import contextlib
 import ctypes
@@ -90,7 +91,8 @@ class Address:
         with self._listener, contextlib.suppress(OSError):
             while True:
                 client, _ = self._listener.accept()
-                time.sleep(self.accept_seconds)
+                if self.accept_seconds:
+                    time.sleep(self.accept_seconds)
                 self._admit(client)
 
     def _admit(self, client):
@@ -99,7 +101,10 @@ class Address:
                 self._frozen.add(client)
             elif self._targets:
                 self._forwarded.add(client)
-                threading.Thread(target=self._serve, args=(client, next(self._targets)), daemon=True).start()
+
+                # Thread.start() waits until its thread runs. In a busy process, the connections after a failover would
+                # then queue for longer than their timeouts, and their retries would keep that queue full.
+                _thread.start_new_thread(self._serve, (client, next(self._targets)))
             else:
                 client.close()
 
