@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <memory>
 #include <random>
+#include <set>
 #include <thread>
 
 #include <fmt/format.h>
@@ -52,6 +53,8 @@ struct Adoption {
 struct Plan {
   std::vector<Adoption> adoptions;
   ForeignState foreign;
+  std::set<std::string>
+      registered;             // the resources that agents of these clusters have served in the database
   std::int64_t table_id = 0;  // the present one; -1 if there is none
   bool needs_new_id = false;
 };
@@ -105,6 +108,10 @@ Plan make_plan(const Context& context, ParticipantDatabase& database) {
   }
   plan.foreign = find_foreign_state(database, own);
 
+  const std::string registrations =
+      fmt::format("select name from vow_resource where cluster_id in ({})", fmt::join(own, ", "));
+  for (const auto& row : database.query(registrations).rows) plan.registered.insert(sql::text(row.at(0)));
+
   const auto is_accepted = [](const Adoption& adoption) { return adoption.known.is_accepted; };
   const auto has_same_id = [&](const Adoption& adoption) {
     return adoption.known.expected.table_id == plan.table_id;
@@ -116,16 +123,9 @@ Plan make_plan(const Context& context, ParticipantDatabase& database) {
 
 // Catches a misspelled resource, and the URL of another resource's database.
 void check_resources(ParticipantDatabase& database, const Plan& plan) {
-  for (const Adoption& adoption : plan.adoptions) {
-    const std::string query =
-        fmt::format("select name from vow_resource where cluster_id = {}", adoption.cluster_id());
-    std::vector<std::string> registered;
-    for (const auto& row : database.query(query).rows) registered.push_back(sql::text(row.at(0)));
-
-    if (registered.empty() ||
-        std::ranges::find_first_of(registered, database.resources()) != registered.end())
-      continue;
-    refuse(database, fmt::format("it is the database of {}", fmt::join(registered, " and ")),
+  const auto is_registered = [&](const std::string& resource) { return plan.registered.contains(resource); };
+  if (!plan.registered.empty() && std::ranges::none_of(database.resources(), is_registered)) {
+    refuse(database, fmt::format("it is the database of {}", fmt::join(plan.registered, " and ")),
            "Check the name and the URL. If resources share the database, repeat --db for each of them.");
   }
 
@@ -189,8 +189,12 @@ std::string describe(const Adoption& adoption) {
 
   if (expected.table_id == 0)
     return fmt::format("leave {} as it is: the cluster knows no database for it yet", subject);
-  if (found.table_id != expected.table_id)
-    return fmt::format("replace the database of {} with this one", subject);
+
+  // A database that has a position has been the resource's before, even if its table ID differs.
+  const bool has_older_position = found.position > 0 && found.position < expected.position;
+  if (found.table_id != expected.table_id && !has_older_position)
+    return fmt::format(
+        "replace the database of {} with this one; `vow audit` names any commits that it lacks", subject);
   if (found.position >= expected.position)
     return fmt::format("keep this database for {}, and end its findings", subject);
 
@@ -217,6 +221,13 @@ std::vector<std::string> describe(const Plan& plan) {
   if (plan.needs_new_id)
     actions.emplace_back("give the database a new table ID, so that no other database can pass for it");
   for (const Adoption& adoption : plan.adoptions) actions.push_back(describe(adoption));
+
+  for (const std::string& resource : plan.registered) {
+    const auto is_named = [&](const Adoption& adoption) { return adoption.request.resource == resource; };
+    if (std::ranges::none_of(plan.adoptions, is_named))
+      actions.push_back(fmt::format(
+          "not adopt it for {}, which has used it too; if that moves as well, add its --db", resource));
+  }
   return actions;
 }
 

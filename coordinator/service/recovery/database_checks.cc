@@ -57,7 +57,7 @@ std::pair<std::string, std::string> describe_rejection(const std::string& resour
                         process, user, resource),
             fmt::format(
                 "Correct its database URL, or give it another resource name. If the resource has moved to "
-                "that database, or the database has been replaced, run `{}`.",
+                "that database, or the database has been replaced, check it with `vow audit`, and run `{}`.",
                 adopt)};
   }
 

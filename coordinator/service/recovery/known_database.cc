@@ -34,8 +34,10 @@ bool KnownDatabase::on_agent(const wire::DatabaseState& stored, std::uint64_t no
 bool KnownDatabase::accept(const Report& report, std::uint64_t now_ms, std::uint64_t clock_ms) {
   const bool has_same_id = accept_table_id(report);
   if (!has_same_id || !accept_position(report, clock_ms)) {
+    // An adoption changes the table ID. The former database is still recognizable, because only it has a position.
+    const bool is_former = report.found.position > 0 && position_of(report.found) < position_;
     rejection_ = {.process = report.process,
-                  .is_behind = has_same_id,
+                  .is_behind = has_same_id || is_former,
                   .position = position_of(report.found),
                   .at_ms = now_ms};
     return false;
@@ -72,6 +74,7 @@ bool KnownDatabase::accept_table_id(const Report& report) {
   record_.is_confirmed = false;
   record_.is_restored = false;
   position_ = record_.position = 0;
+  rejection_.reset();
   return true;
 }
 

@@ -176,10 +176,10 @@ void RecoveryService::retire(const std::string& resource, Callback<void> done) {
   const ScanReport* const report = reports_.find(resource);
   if (report != nullptr &&
       (report->needs_acknowledgement() || report->database.has_only_older_database(leader_.monotonic_ms()))) {
-    done(
-        reject(Code::invalid, fmt::format("the database of {} may have lost work; first follow the remedy in "
-                                          "`vow status`",
-                                          vow::quoted(resource))));
+    done(reject(Code::invalid,
+                fmt::format("the database of {} may have lost work; follow the remedy in `vow status`. If "
+                            "that database is gone, stop its processes, and run `vow database acknowledge`",
+                            vow::quoted(resource))));
     return;
   }
 

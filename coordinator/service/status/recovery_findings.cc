@@ -228,7 +228,10 @@ void diagnose_database(const std::string& resource, const ScanReport& report, st
   const KnownDatabase& known = report.database;
   if (known.record().has_loss()) add_loss(resource, known.record(), findings);
   if (known.rejection()) add_rejection(resource, known, now_ms, findings);
-  if (known.record().has_misplaced_work) add_misplaced_work(resource, findings);
+
+  // Running services reach a restored database before it is accepted. The adoption ends both findings.
+  if (known.record().has_misplaced_work && !known.record().is_restored)
+    add_misplaced_work(resource, findings);
 
   if (const auto mismatch = report.roles.find_mismatch())
     add_role_mismatch(resource, report.roles, *mismatch, findings);

@@ -182,6 +182,7 @@ TEST_F(DatabaseChecksTest, RestoreUnderARunningAgentContinuesWithAFinding) {
   run_agent(1);
 
   original = backup;
+  service.was_accepted = true;
   EXPECT_FALSE(is_accepted(service, original)) << "no agent has shown that this is the same address";
   run_agent(2);
   EXPECT_TRUE(is_accepted(service, original));
@@ -267,6 +268,15 @@ TEST_F(DatabaseChecksTest, IdenticalCopyIsNotAdoptedWhileAServiceIsRunning) {
   node.advance(KnownDatabase::in_use_for_ms);
   EXPECT_EQ(adopt(copy, 8), "done");
   EXPECT_FALSE(is_accepted(service, original));
+}
+
+TEST_F(DatabaseChecksTest, FormerDatabaseIsBehindAfterAnAdoption) {
+  wire::DatabaseState moved = original;
+  node.advance(KnownDatabase::in_use_for_ms);
+  EXPECT_EQ(adopt(moved, 8), "done");
+
+  EXPECT_THAT(check(service, original).wrong_database, HasSubstr("lacks the commits after"));
+  EXPECT_THAT(kinds(), ElementsAre("database_behind!"));
 }
 
 TEST_F(DatabaseChecksTest, RestoredDatabaseThatIsGoneCanBeRetired) {
