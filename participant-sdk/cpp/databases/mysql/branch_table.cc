@@ -117,6 +117,8 @@ bool RecordStore::is_locked(const sql::TableSchema& schema) {
   return has_timed_out;
 }
 
+const char* RecordStore::writable_query() const { return Session::writable_query; }
+
 void RecordStore::create_table() {
   create(sql::branch_schema);
   table_exists_ = true;

@@ -29,6 +29,7 @@ class RecordStore final : public sql::Store {
 
   std::string create(const sql::TableSchema& schema) override;
   [[nodiscard]] bool is_locked(const sql::TableSchema& schema) override;
+  [[nodiscard]] const char* writable_query() const override;
   void create_table() override;
   void detect_table() override;
   [[nodiscard]] bool table_exists() const override { return table_exists_; }

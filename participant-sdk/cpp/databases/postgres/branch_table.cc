@@ -99,6 +99,8 @@ void RecordStore::read_role(identity& found) {
   found.is_superuser = sql::is_true(row.at(1));
 }
 
+const char* RecordStore::writable_query() const { return Session::writable_query; }
+
 void RecordStore::create_table() {
   create(sql::branch_schema);
   detect_table();

@@ -190,6 +190,10 @@ record::store::identity Store::identify(std::uint32_t cluster_id) {
   try {
     with_table("reading the ID of vow_branch", [&](const RunFunction& run) {
       found = read_identity(run, substitute(dialect_.text, to_hex(resource_)), cluster_id);
+
+      // A demoted primary would look like a copy.
+      if (!is_true(run(writable_query()).rows.at(0).at(0)))
+        throw std::runtime_error("the server is read-only");
     });
   } catch (const error& cause) {
     if (cause.retryable()) throw;

@@ -85,6 +85,8 @@ class Store : public record::store {
   }
   // Passes a new connection to that function. `run` must leave no transaction open.
   void check_connection(const RunFunction& run);
+  // Returns a query for whether the server accepts writes.
+  [[nodiscard]] virtual const char* writable_query() const { return "select 1"; }
   // Sets the role of `found`, on a server that distinguishes roles.
   virtual void read_role(identity& /*found*/) {}
   [[nodiscard]] std::string holder_key(const std::string& candidate) override;

@@ -116,8 +116,10 @@ func (db *DB) ReadTableID(ctx context.Context, conn *sqlconn.Conn) (int64, error
 func (db *DB) Identify(ctx context.Context, cluster uint64) (identity dialect.Identity, err error) {
 	table := cmp.Or(db.TableName("vow_branch"), "vow_branch")
 	err = db.WithControl(ctx, func(conn *sqlconn.Conn) (err error) {
-		identity, err = db.Server.Identify(ctx, conn, table, db.Name, cluster)
-		return err
+		if identity, err = db.Server.Identify(ctx, conn, table, db.Name, cluster); err != nil {
+			return err
+		}
+		return db.Server.CheckPrimary(ctx, conn) // a demoted primary would look like a copy
 	})
 	if err != nil && errs.As[*errs.Error](err) == nil {
 		err = db.Dialect.Wrap(dialect.OpQuery, "reading the ID of vow_branch", err)

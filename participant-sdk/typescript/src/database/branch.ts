@@ -365,11 +365,19 @@ export abstract class Branch {
     return this.xid === undefined ? this.database.name : preparedName(this.xid, this.preparation);
   }
 
-  /** `select` is that keyword, with anything that limits the wait for a lock. */
-  protected async queryIdentity(connection: Connection, select: string, cluster: number): Promise<Identity> {
+  /**
+   * `select` is that keyword, with anything that limits the wait for a lock. The table ID is missing unless the server
+   * `isWritable`, because a demoted primary would look like a copy. The first write then fails, and closes the connection.
+   */
+  protected async queryIdentity(
+    connection: Connection,
+    select: string,
+    isWritable: string,
+    cluster: number,
+  ): Promise<Identity> {
     const { name, prefix } = this.database;
     const from = `from ${prefix}vow_branch where xid = '${NO_XID}'`;
-    const tableId = `select nonce ${from} and branch = 'id'`;
+    const tableId = `select nonce ${from} and branch = 'id' and ${isWritable}`;
     const position = `select deadline ${from} and kind = 'position' and action = '${name}' and nonce = ${cluster}`;
 
     const { rows } = await connection.execute(

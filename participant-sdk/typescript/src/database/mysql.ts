@@ -15,6 +15,8 @@ const WRONG_BRANCH_STATE = 1399;
 const BRANCH_ROLLED_BACK = 1402;
 const CONNECTION_LOST = 2013;
 
+const IS_WRITABLE = "not @@global.read_only";
+
 /** The session's own settings wait in user variables, which costs no round trip. */
 const SAVE_SETTINGS =
   "@vow_autocommit = @@session.autocommit, " +
@@ -39,7 +41,7 @@ export class MysqlBranch extends Branch {
 
   protected async readIdentity(connection: Connection, cluster: number): Promise<Identity> {
     const select = `select /*+ SET_VAR(lock_wait_timeout = ${LOCK_TIMEOUT_MS / 1000}) */`;
-    const identity = await this.queryIdentity(connection, select, cluster).catch((error: unknown) => {
+    const identity = await this.queryIdentity(connection, select, IS_WRITABLE, cluster).catch((error: unknown) => {
       return numberOf(error) === NO_SUCH_TABLE ? { tableId: 0, position: 0 } : Promise.reject(error);
     });
 

@@ -7,6 +7,8 @@ import { hasNowait } from "./statements.js";
 /** Fails if the application has swallowed an error, or has ended the transaction. */
 const NONCE = "pg_catalog.current_setting('vow.nonce')::bigint";
 const RESET_ROLE = "set local session authorization default; set local role to default";
+const IS_WRITABLE =
+  "not pg_catalog.pg_is_in_recovery() and not pg_catalog.current_setting('default_transaction_read_only')::bool";
 const LIMIT_LOCK_WAITS = `set local lock_timeout = ${LOCK_TIMEOUT_MS}`;
 
 // The SQLSTATEs that the SDK distinguishes.
@@ -51,7 +53,7 @@ export class PostgresBranch extends Branch {
     if (rows[0]![0] !== "true") {
       return { tableId: 0, position: 0 };
     }
-    return this.queryIdentity(connection, `${LIMIT_LOCK_WAITS}; select`, cluster);
+    return this.queryIdentity(connection, `${LIMIT_LOCK_WAITS}; select`, IS_WRITABLE, cluster);
   }
 
   protected beginStatements(): string[] {

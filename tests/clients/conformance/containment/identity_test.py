@@ -8,7 +8,7 @@ from agent import Agent
 from conformance.containment.scenarios import MODES, ContainmentTest, nightly_except, undecided
 from conformance.fixture import QUICK, for_each_sdk, nightly, servers
 from conformance.program import Database, Program
-from conformance.sdks import PYTHON, SDKS, STATELESS_SDKS
+from conformance.sdks import JAVA, PYTHON, SDKS, STATELESS_SDKS
 from processes import wait_until
 from servers import SERVICE, Postgres
 
@@ -217,6 +217,19 @@ class SessionSdk(IdentityTest):
 
 
 class StatelessSdk(IdentityTest):
+    @nightly_except(JAVA)
+    def test_demoted_primary_is_not_taken_for_a_copy(self):
+        def scenario(bank, initiator, service):
+            demoted = older_copy_on_new_server(bank.sandbox, service.database)
+            demoted.query(f"ALTER DATABASE {demoted.name} SET default_transaction_read_only = on")
+
+            response = bank.transfer(MODES[::-1], [self.start_stray(bank, service, demoted), initiator]).run()
+            self.assertEqual(response["outcome"], "rolled_back")
+            self.assertIn("read-only", response["message"])
+            self.assertEqual(findings(bank, "database_mismatch"), [])
+
+        self.with_agent(scenario, ["postgres"])
+
     def test_branch_that_no_agent_could_finish_is_not_prepared(self):
         bank = self.private_bank("postgres")
         self.addCleanup(bank.abandon)

@@ -196,10 +196,14 @@ class Resource(Generic[C]):
         """Returns the fields for the second request of a check. Fails instead of waiting for a table lock."""
         self.open_for_phase_two()
         table = self.tables.known.get("vow_branch", "vow_branch")
+
+        def read(link: Link[C]) -> dict[str, Any]:
+            identity = link.identify(table, self.name, cluster_id)
+            link.check_writable()  # a demoted primary would look like a copy
+            return identity
+
         with without_transaction():
-            return self.tables.run(
-                "reading the ID of vow_branch", lambda link: link.identify(table, self.name, cluster_id)
-            )
+            return self.tables.run("reading the ID of vow_branch", read)
 
     def identify_connection(self, link: Link[C], cluster_id: int) -> dict[str, Any]:
         """Does the same as identify() on a connection for work, whose search path may hide the table."""

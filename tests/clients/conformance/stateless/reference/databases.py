@@ -107,9 +107,10 @@ class Work:
     def _read_identity(self, cluster):
         """Returns the table ID and the position. Both are 0 in a database without an agent."""
         rows = f"from vow_branch where xid = '{'0' * 40}'"
+        table_id = f"select nonce {rows} and branch = 'id' and {self.IS_WRITABLE}"  # A demoted primary looks like a copy.
         position = f"select deadline {rows} and kind = 'position' and action = '{self.resource}' and nonce = {cluster}"
         try:
-            return self._select_briefly(f"coalesce((select nonce {rows} and branch = 'id'), 0), coalesce(({position}), 0)")
+            return self._select_briefly(f"coalesce(({table_id}), 0), coalesce(({position}), 0)")
         except DRIVER_ERRORS as error:
             if not self._is_missing_table(error):
                 raise
@@ -141,6 +142,7 @@ def _last_row(cursor):
 class PostgresWork(Work):
     needs_xid_to_begin = False
     NOW = "(extract(epoch from clock_timestamp()) * 1000)::bigint"
+    IS_WRITABLE = "not pg_is_in_recovery() and not current_setting('default_transaction_read_only')::bool"
     ON_STEP_CONFLICT = "on conflict (xid, branch) do update set"
 
     _TRANSIENT = ("08", "57P", "40", "55P03", "25006")
@@ -264,6 +266,7 @@ def _number(error):
 class MysqlWork(Work):
     needs_xid_to_begin = True
     NOW = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)"
+    IS_WRITABLE = "not @@global.read_only"
     ON_STEP_CONFLICT = "on duplicate key update"
 
     @staticmethod

@@ -53,7 +53,8 @@ final class MysqlBranch extends XaBranch {
   @Override
   Identity readIdentity(long cluster) throws SQLException {
     try {
-      return queryIdentity("select /*+ SET_VAR(lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS + ") */", cluster);
+      String select = "select /*+ SET_VAR(lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS + ") */";
+      return queryIdentity(select, "not @@global.read_only", cluster);
     } catch (SQLException error) {
       if (number(error) != 1146) {
         throw error;

@@ -14,6 +14,8 @@ final class PostgresBranch extends XaBranch {
   /** Fails if the application has swallowed an error, or has ended the transaction. */
   private static final String NONCE = "pg_catalog.current_setting('vow.nonce')::bigint";
   private static final String RESET_ROLE = "set local session authorization default; set local role to default";
+  private static final String IS_WRITABLE =
+      "not pg_catalog.pg_is_in_recovery() and not pg_catalog.current_setting('default_transaction_read_only')::bool";
   private static final String TRANSACTION_ABORTED = "25P02";
 
   private SQLException abortingError; // the application's latest
@@ -77,7 +79,7 @@ final class PostgresBranch extends XaBranch {
     }
 
     execute(LIMIT_LOCK_WAITS);
-    return queryIdentity("select", cluster);
+    return queryIdentity("select", IS_WRITABLE, cluster);
   }
 
   @Override

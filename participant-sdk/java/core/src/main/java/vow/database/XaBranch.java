@@ -187,10 +187,13 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
     }
   }
 
-  /** {@code select} is that keyword, with any hint. */
-  final Identity queryIdentity(String select, long cluster) throws SQLException {
+  /**
+   * {@code select} is that keyword, with any hint. The table ID is missing unless the server {@code isWritable}, because
+   * a demoted primary would look like a copy. The branch's first write then fails, and closes the connection.
+   */
+  final Identity queryIdentity(String select, String isWritable, long cluster) throws SQLException {
     String rows = " from " + database.table("vow_branch") + " where xid = '" + "0".repeat(40) + "'";
-    String tableId = "select nonce" + rows + " and branch = 'id'";
+    String tableId = "select nonce" + rows + " and branch = 'id' and " + isWritable;
     String position = "select deadline" + rows + " and kind = 'position' and action = '" + database.name()
         + "' and nonce = " + cluster;
 
