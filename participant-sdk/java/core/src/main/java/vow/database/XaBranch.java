@@ -250,8 +250,9 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
    * the pool has initialized this connection.
    */
   private void endQueries() throws SQLException {
+    // For commit(), PostgreSQL's driver keeps a named statement, which a transaction pooler loses.
     if (!connection.getAutoCommit()) {
-      connection.commit();
+      execute("commit");
     }
   }
 
