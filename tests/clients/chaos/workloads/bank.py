@@ -179,10 +179,6 @@ def choose_timeout_ms(transfer, chooser):
         return 4000
     if transfer.programs[0].sdk.is_stateless:  # No session tells the leader that the initiator has died.
         return STATELESS_TIMEOUT_MS
-
-    # The other SDKs watch the server, and Java's driver has a socket timeout. These wait for a frozen one until the deadline.
-    if any(program.sdk in STATELESS_SDKS and program.sdk is not JAVA for program in transfer.programs):
-        return STATELESS_TIMEOUT_MS
     return chooser.randint(30_000, 60_000)
 
 
