@@ -229,8 +229,14 @@ class MysqlFamily(Server):
         """Returns the values of all rows as one list of strings."""
         return self._client("--skip-column-names", database, "-e", sql).split()
 
-    def copy_tables(self, source, target):
-        """Replaces the rows of one database with those of another, in one transaction."""
+    def copy_tables(self, source, target, target_server=None):
+        """Replaces the rows of one database with those of another. Within one server, that is one transaction."""
+        if target_server:
+            dump = output_of("mariadb-dump", "--no-defaults", "--single-transaction", "--hex-blob", "-h127.0.0.1",
+                             f"-P{self.port}", "-uroot", source)
+            target_server.query(target, dump)
+            return
+
         tables = self.query(source, "SHOW TABLES")
         create = "".join(f"CREATE TABLE IF NOT EXISTS {table} LIKE {source}.{table};" for table in tables)
         copy = "".join(f"DELETE FROM {table}; INSERT INTO {table} SELECT * FROM {source}.{table};" for table in tables)

@@ -50,16 +50,18 @@ const connections: { query(sql: string): unknown }[] = [];
 const pool = openPool();
 
 function openPool(): { query(sql: string): Promise<unknown> } {
+  const options = { responseTimeoutMs: Number(process.env.BANK_SOCKET_TIMEOUT_MS) };
+
   if (url.startsWith("mysql:")) {
     const plain = mysql.createPool({ uri: url, connectionLimit: POOL_SIZE, connectTimeout: CONNECT_TIMEOUT_MS });
     plain.pool.on("acquire", (connection) => (connections[0] = connection.promise()));
-    return enlistMysql(resource, plain);
+    return enlistMysql(resource, plain, options);
   }
 
   const plain = new pg.Pool({ connectionString: url, max: POOL_SIZE, connectionTimeoutMillis: CONNECT_TIMEOUT_MS });
   plain.on("error", (error) => console.warn(`an idle connection has failed: ${error.message}`));
   plain.on("acquire", (connection) => (connections[0] = connection));
-  return enlistPostgres(resource, plain);
+  return enlistPostgres(resource, plain, options);
 }
 
 async function ignoringErrorsIf(isIgnoring: boolean | undefined, action: () => Promise<unknown>): Promise<void> {

@@ -30,6 +30,9 @@ const SET_CALL_SAVEPOINT = "savepoint vow_call";
 const RETURN_TO_CALL_SAVEPOINT = "rollback to savepoint vow_call";
 const RELEASE_CALL_SAVEPOINT = "release savepoint vow_call";
 
+/** The errors of a check that has found a copy, or a demoted primary. */
+const WRONG_DATABASE_CODES = [errors.databaseRejected.code, errors.transient.code];
+
 /** The result of one of the SDK's own statements. */
 export interface Result {
   rows: (string | null)[][];
@@ -45,6 +48,8 @@ export interface Connection {
 
   /** Runs the SDK's statements, and returns the result of the last. */
   execute(...statements: string[]): Promise<Result>;
+  /** Waits for the driver's result. After the pool's response timeout, the connection is lost, which fails that result. */
+  awaitResponse<T>(result: Promise<T>): Promise<T>;
   /** Requests the server to end the running statement. */
   cancel(): void;
   /** Returns the connection to its pool. */
@@ -227,7 +232,7 @@ export abstract class Branch {
       const connection = this.#connection ?? (await this.#begin());
       try {
         this.#isRunningStatement = true;
-        return await this.#await(() => statement(connection));
+        return await this.#await(() => connection.awaitResponse(statement(connection)));
       } catch (error) {
         // A demoted server still responds, so the pool would never replace its connections.
         if (this.isReadOnly(error)) {
@@ -365,10 +370,7 @@ export abstract class Branch {
     return this.xid === undefined ? this.database.name : preparedName(this.xid, this.preparation);
   }
 
-  /**
-   * `select` is that keyword, with anything that limits the wait for a lock. The table ID is missing unless the server
-   * `isWritable`, because a demoted primary would look like a copy. The first write then fails, and closes the connection.
-   */
+  /** `select` is that keyword, with anything that limits the wait for a lock. `isWritable` is a condition. */
   protected async queryIdentity(
     connection: Connection,
     select: string,
@@ -377,13 +379,14 @@ export abstract class Branch {
   ): Promise<Identity> {
     const { name, prefix } = this.database;
     const from = `from ${prefix}vow_branch where xid = '${NO_XID}'`;
-    const tableId = `select nonce ${from} and branch = 'id' and ${isWritable}`;
+    const tableId = `select nonce ${from} and branch = 'id'`;
     const position = `select deadline ${from} and kind = 'position' and action = '${name}' and nonce = ${cluster}`;
 
     const { rows } = await connection.execute(
-      `${select} coalesce((${tableId}), 0), coalesce((${position}), 0) limit 1`,
+      `${select} coalesce((${tableId}), 0), coalesce((${position}), 0), case when ${isWritable} then 1 else 0 end limit 1`,
     );
-    return { tableId: Number(rows[0]![0]), position: Number(rows[0]![1]) };
+    const row = rows[0]!;
+    return { tableId: Number(row[0]), position: Number(row[1]), isWritable: row[2] === "1" };
   }
 
   /** Returns the insert of the marker. It fails where no agent has registered the resource. */
@@ -461,7 +464,7 @@ export abstract class Branch {
     try {
       await this.#checkDatabase(connection, hasXid);
     } catch (error) {
-      if (hasXid || !(error instanceof VowError) || error.code === errors.databaseRejected.code) {
+      if (hasXid || !(error instanceof VowError) || WRONG_DATABASE_CODES.includes(error.code)) {
         throw error;
       }
       this.#checkFailure = error;

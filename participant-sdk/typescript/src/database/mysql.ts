@@ -1,7 +1,7 @@
 import { errors, mysqlError } from "../catalog.js";
 import { describe, type VowError } from "../errors.js";
 import { ignore } from "../time.js";
-import type { Identity } from "../wire/check.js";
+import { type Identity, NO_IDENTITY } from "../wire/check.js";
 import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.js";
 
 // The error numbers of MySQL that the SDK distinguishes.
@@ -42,7 +42,7 @@ export class MysqlBranch extends Branch {
   protected async readIdentity(connection: Connection, cluster: number): Promise<Identity> {
     const select = `select /*+ SET_VAR(lock_wait_timeout = ${LOCK_TIMEOUT_MS / 1000}) */`;
     const identity = await this.queryIdentity(connection, select, IS_WRITABLE, cluster).catch((error: unknown) => {
-      return numberOf(error) === NO_SUCH_TABLE ? { tableId: 0, position: 0 } : Promise.reject(error);
+      return numberOf(error) === NO_SUCH_TABLE ? NO_IDENTITY : Promise.reject(error);
     });
 
     // Without autocommit, the query has begun a transaction.

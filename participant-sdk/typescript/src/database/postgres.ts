@@ -1,6 +1,6 @@
 import { errors } from "../catalog.js";
 import { describe, type VowError } from "../errors.js";
-import type { Identity } from "../wire/check.js";
+import { type Identity, NO_IDENTITY } from "../wire/check.js";
 import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.js";
 import { hasNowait } from "./statements.js";
 
@@ -51,7 +51,7 @@ export class PostgresBranch extends Branch {
     const table = `pg_catalog.to_regclass('${this.database.prefix}vow_branch')::pg_catalog.oid`;
     const { rows } = await connection.execute(`select pg_catalog.has_table_privilege(${table}, 'select')::text`);
     if (rows[0]![0] !== "true") {
-      return { tableId: 0, position: 0 };
+      return NO_IDENTITY;
     }
     return this.queryIdentity(connection, `${LIMIT_LOCK_WAITS}; select`, IS_WRITABLE, cluster);
   }

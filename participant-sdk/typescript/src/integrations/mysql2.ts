@@ -1,6 +1,6 @@
 // Enlists pools of mysql2.
 import { EventEmitter } from "node:events";
-import { Readable } from "node:stream";
+import { type Duplex, Readable } from "node:stream";
 import { promisify } from "node:util";
 
 import mysql from "mysql2";
@@ -24,6 +24,7 @@ import {
   sessionOwners,
   tablePrefix,
   withoutContext,
+  withResponseTimeout,
 } from "./pools.js";
 
 /** A parameter can be a list of rows. The limit ends the search in an object with cycles. */
@@ -99,7 +100,7 @@ export function enlistMysql<P extends mysql.Pool | promises.Pool>(
     name,
     prefix,
     dialect: "mysql",
-    connect: () => take(plainGetConnection, database),
+    connect: () => take(plainGetConnection, database, options),
     newBranch: (owner) => new MysqlBranch(database, owner),
   };
   if (register(pool, database)) {
@@ -251,6 +252,7 @@ class PoolConnection implements Connection {
   constructor(
     readonly native: mysql.PoolConnection,
     private readonly database: Database,
+    private readonly options: EnlistOptions,
   ) {
     native.on("error", this.#onError);
   }
@@ -258,7 +260,7 @@ class PoolConnection implements Connection {
   async execute(...statements: string[]): Promise<Result> {
     let result: unknown;
     for (const sql of statements) {
-      [result] = await send(this.native, "query", { sql, ...PLAIN_QUERY }, undefined);
+      [result] = await this.awaitResponse(send(this.native, "query", { sql, ...PLAIN_QUERY }, undefined));
     }
 
     if (Array.isArray(result)) {
@@ -268,6 +270,10 @@ class PoolConnection implements Connection {
       };
     }
     return { rows: [], affectedRows: (result as mysql.ResultSetHeader).affectedRows };
+  }
+
+  awaitResponse<T>(result: Promise<T>): Promise<T> {
+    return withResponseTimeout(result, this.#socket, this.options.responseTimeoutMs);
   }
 
   cancel(): void {
@@ -282,7 +288,11 @@ class PoolConnection implements Connection {
   /** The driver's own method only half-closes the socket, which a frozen server would keep open. */
   destroy(): void {
     this.native.destroy();
-    (this.native as unknown as { stream: { destroy(): void } }).stream.destroy();
+    this.#socket.destroy();
+  }
+
+  get #socket(): Duplex {
+    return (this.native as unknown as { stream: Duplex }).stream;
   }
 
   readonly #onError = () => {
@@ -290,10 +300,10 @@ class PoolConnection implements Connection {
   };
 }
 
-function take(getConnection: Pool["getConnection"], database: Database): Promise<Connection> {
+function take(getConnection: Pool["getConnection"], database: Database, options: EnlistOptions): Promise<Connection> {
   return new Promise((resolve, reject) => {
     getConnection((error, native) =>
-      error ? reject(error) : resolve(new PoolConnection(native as mysql.PoolConnection, database)),
+      error ? reject(error) : resolve(new PoolConnection(native as mysql.PoolConnection, database, options)),
     );
   });
 }

@@ -21,6 +21,7 @@ import {
   sessionOwners,
   tablePrefix,
   withoutContext,
+  withResponseTimeout,
 } from "./pools.js";
 
 const CANCEL_REQUEST_CODE = 80877102;
@@ -73,7 +74,7 @@ export function enlistPostgres<Pool extends pg.Pool>(name: string, pool: Pool, o
     name,
     prefix,
     dialect: "postgres",
-    connect: () => take(plainConnect),
+    connect: () => take(plainConnect, options),
     newBranch: (owner) => new PostgresBranch(database, owner),
   };
   if (!register(pool, database)) {
@@ -154,7 +155,10 @@ function isSubmittable(config: unknown): config is pg.Submittable & { handleErro
 class PoolConnection implements Connection {
   isLost = false;
 
-  constructor(readonly native: pg.PoolClient) {
+  constructor(
+    readonly native: pg.PoolClient,
+    private readonly options: EnlistOptions,
+  ) {
     native.on("error", this.#onError); // Without a listener, a lost connection would end the process.
   }
 
@@ -167,13 +171,18 @@ class PoolConnection implements Connection {
 
     this.native.on("notice", onNotice);
     const query = this.native.query({ text: statements.join("; "), rowMode: "array", types: AS_TEXT });
-    const results = await query.finally(() => this.native.off("notice", onNotice));
+    const results = await this.awaitResponse(query).finally(() => this.native.off("notice", onNotice));
     if (cancelledWait !== undefined) {
       throw Object.assign(new Error(cancelledWait), { severity: "ERROR", code: "57014" });
     }
 
     const { rows, rowCount } = [results].flat().at(-1)!;
     return { rows, affectedRows: rowCount ?? 0 };
+  }
+
+  awaitResponse<T>(result: Promise<T>): Promise<T> {
+    const { connection } = this.native as unknown as pg.Client;
+    return withResponseTimeout(result, connection.stream, this.options.responseTimeoutMs);
   }
 
   /** Sends the protocol's CancelRequest, which needs no connection of the pool, and which a pooler forwards. */
@@ -208,9 +217,11 @@ class PoolConnection implements Connection {
 }
 
 /** Uses the callback, so that the connection has a listener for errors before any can arrive. */
-function take(plainConnect: (callback: Callback) => unknown): Promise<Connection> {
+function take(plainConnect: (callback: Callback) => unknown, options: EnlistOptions): Promise<Connection> {
   return new Promise((resolve, reject) => {
-    plainConnect((error, client) => (error ? reject(error) : resolve(new PoolConnection(client as pg.PoolClient))));
+    plainConnect((error, client) =>
+      error ? reject(error) : resolve(new PoolConnection(client as pg.PoolClient, options)),
+    );
   });
 }
 

@@ -1,5 +1,6 @@
 // The common part of the integrations with drivers.
 import type { EventEmitter } from "node:events";
+import type { Duplex } from "node:stream";
 
 import { errors } from "../catalog.js";
 import { rejectUnknownOptions } from "../client.js";
@@ -12,6 +13,11 @@ import { RESOURCE } from "../wire/names.js";
 export interface EnlistOptions {
   /** The schema of Vow's tables, if the search path lacks it, or if the application changes the search path. */
   schema?: string;
+  /**
+   * The longest wait for the response to a statement in a transaction. The connection then counts as lost, and the error
+   * can be retried. Without this option, a statement waits for a frozen primary until the transaction's deadline.
+   */
+  responseTimeoutMs?: number;
 }
 
 /** @internal */
@@ -67,7 +73,10 @@ export function enlistedDatabase(pool: object): Database | undefined {
 
 /** @internal Validates the arguments of an enlistment. Returns the prefix of Vow's tables. */
 export function tablePrefix(name: string, options: EnlistOptions): string {
-  rejectUnknownOptions(options, "schema");
+  rejectUnknownOptions(options, "schema", "responseTimeoutMs");
+  if (options.responseTimeoutMs !== undefined && !(options.responseTimeoutMs >= 1 && options.responseTimeoutMs < 2 ** 31)) {
+    throw errors.badOptions(`invalid responseTimeoutMs for '${name}'`, "use a positive number of milliseconds");
+  }
   if (typeof name !== "string" || !RESOURCE.test(name) || !/^\w{0,64}$/.test(options.schema ?? "")) {
     throw errors.badOptions(
       `invalid name or schema of the resource '${String(name)}'`,
@@ -75,6 +84,17 @@ export function tablePrefix(name: string, options: EnlistOptions): string {
     );
   }
   return options.schema ? `${options.schema}.` : "";
+}
+
+/** @internal Fails the socket unless the result arrives in time. The driver then reports a lost connection. */
+export function withResponseTimeout<T>(result: Promise<T>, socket: Duplex, timeoutMs: number | undefined): Promise<T> {
+  if (timeoutMs === undefined) {
+    return result;
+  }
+
+  const fail = () => socket.destroy(new Error(`the server has not responded within ${timeoutMs} ms`));
+  const timer = setTimeout(fail, timeoutMs);
+  return result.finally(() => clearTimeout(timer));
 }
 
 /** @internal Returns the pool with callbacks that a pool of mysql2/promise wraps, and any other pool itself. */

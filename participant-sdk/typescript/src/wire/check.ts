@@ -10,7 +10,10 @@ import { Request } from "./transport.js";
 export interface Identity {
   tableId: number;
   position: number;
+  isWritable: boolean;
 }
+
+export const NO_IDENTITY: Identity = { tableId: 0, position: 0, isWritable: true };
 
 export interface Check {
   resource: string;
@@ -31,9 +34,15 @@ export async function checkDatabase(
   const first = await send(coordinator, check, {});
 
   // Read only now, because an earlier position would look like that of a copy.
-  const { tableId, position } = await check.readIdentity(first.cluster_id ?? 0);
+  const { tableId, position, isWritable } = await check.readIdentity(first.cluster_id ?? 0);
   if (tableId === 0 || !first.expected) {
     return { tableId, isFinal: tableId !== 0 }; // An agent may still create a missing ID.
+  }
+
+  // The position of a demoted primary has stopped, so the cluster would report a copy. A new connection may reach the
+  // successor.
+  if (!isWritable && position < (first.expected.position ?? 0)) {
+    throw errors.transient(check.resource, "the server is read-only, and lacks the latest writes of the primary");
   }
 
   const second = await send(coordinator, check, {

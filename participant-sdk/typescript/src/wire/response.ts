@@ -34,7 +34,7 @@ export interface Body {
   supports_stateless_sharing?: boolean;
   commands?: Command[];
   cluster_id?: number;
-  expected?: object;
+  expected?: { position?: number };
   wrong_database?: string;
   wrong_role?: string;
   is_provisional?: boolean;

@@ -10,7 +10,7 @@ from conformance.fixture import QUICK, for_each_sdk, nightly, servers
 from conformance.program import Database, Program
 from conformance.sdks import JAVA, PYTHON, SDKS, STATELESS_SDKS
 from processes import wait_until
-from servers import SERVICE, Postgres
+from servers import SERVICE
 
 NOTICED_WITHIN_S = 10
 
@@ -28,9 +28,9 @@ def through_port(database, port):
 
 
 def older_copy_on_new_server(sandbox, database):
-    """Returns a PostgreSQL database with the same name, so that a URL needs only another address to reach it."""
+    """Returns a database with the same name, so that a URL needs only another address to reach it."""
     older = copy.copy(database)
-    older.server = Postgres(sandbox)
+    older.server = type(database.server)(sandbox)
     older.server.create(database.name)
 
     database.wait_for_positions(1)
@@ -221,14 +221,18 @@ class StatelessSdk(IdentityTest):
     def test_demoted_primary_is_not_taken_for_a_copy(self):
         def scenario(bank, initiator, service):
             demoted = older_copy_on_new_server(bank.sandbox, service.database)
-            demoted.query(f"ALTER DATABASE {demoted.name} SET default_transaction_read_only = on")
+            if demoted.server.name == "postgres":
+                demoted.query(f"ALTER DATABASE {demoted.name} SET default_transaction_read_only = on")
+            else:
+                demoted.query("SET GLOBAL read_only = ON")
+            stray = self.start_stray(bank, service, demoted)
 
-            response = bank.transfer(MODES[::-1], [self.start_stray(bank, service, demoted), initiator]).run()
-            self.assertEqual(response["outcome"], "rolled_back")
-            self.assertIn("read-only", response["message"])
+            response = bank.transfer(MODES[::-1], [stray, initiator]).run()
+            self.assertEqual((response["outcome"], response["code"]), ("rolled_back", "VOW-5023"), response)
+            self.assertIn("lacks the latest writes", response["message"])
             self.assertEqual(findings(bank, "database_mismatch"), [])
 
-        self.with_agent(scenario, ["postgres"])
+        self.with_agent(scenario)
 
     def test_branch_that_no_agent_could_finish_is_not_prepared(self):
         bank = self.private_bank("postgres")

@@ -1,5 +1,6 @@
 """Agents finish the branches of a stateless participant, and no branch stays prepared where none can."""
 import functools
+import time
 
 from conformance.branches import Branch
 from conformance.calls import Journal
@@ -8,7 +9,7 @@ from conformance.endpoint.fixture import FAILED
 from conformance.fixture import (SHORT_TIMEOUT_MS, background, nightly, on_each_database, on_postgres, servers,
                                  with_fault)
 from conformance.pairs import borrowed_pair
-from conformance.program import Database, Program
+from conformance.program import PROXIED_SOCKET_TIMEOUT_MS, Database, Program
 from conformance.registered.peers import SeataCaller
 from conformance.stateless.scenarios import (StatelessTest, await_agents, await_no_prepared_branch,
                                              for_each_stateless_sdk, kill_agent, probes, restart_agent)
@@ -228,6 +229,21 @@ class Failover(StatelessTest):
 
             error = calling.result()
             self.assertEqual(error and (error["code"], error["retryable"]), ("VOW-5219", True), error)
+
+        self.on_pairs(scenario)
+
+    def test_response_timeout_ends_work_on_a_frozen_primary(self):
+        def scenario(bank, pair, service):
+            def freeze():
+                pair.fail_primary("frozen")
+                return True
+
+            trap = service.trap("before", MESSAGES["update"], freeze)
+            start = time.monotonic()
+            run = functools.partial(bank.transfer("xa").run, timeout_ms=2 * PROXIED_SOCKET_TIMEOUT_MS)
+            self.assert_outcome(with_fault(trap, run), "rolled_back")
+            self.assertLess(time.monotonic() - start, 1.5 * PROXIED_SOCKET_TIMEOUT_MS / 1000)
+            pair.promote()
 
         self.on_pairs(scenario)
 

@@ -1,5 +1,6 @@
 """The statements for PostgreSQL and MySQL. Each unit of work has a new connection, so there are no settings to restore."""
 import contextlib
+import math
 import os
 import secrets
 import socket
@@ -14,6 +15,7 @@ from . import names
 from .errors import VowError, fail, from_mysql, from_response
 
 CONNECT_TIMEOUT = 5
+RESPONSE_TIMEOUT = int(os.environ.get("BANK_SOCKET_TIMEOUT_MS", 60_000)) / 1000
 PROCESS = f"reference/{os.getpid()}"
 DRIVER_ERRORS = (psycopg.Error, pymysql.Error)
 
@@ -24,6 +26,7 @@ class Work:
     def __init__(self, participant, path, deadline):
         self.resource, self._url, self._coordinator = participant.resource, participant.database_url, participant.coordinator
         self._deadline = deadline
+        self._response_deadline = math.inf  # for the running statement
         self.branch = names.branch_name(path, self.resource)
         self.nonce = 1 + secrets.randbelow(names.MAX_NONCE)
         self.xid = None
@@ -39,7 +42,11 @@ class Work:
 
     def execute(self, sql, parameters=None):
         cursor = self._connection.cursor()
-        cursor.execute(sql, parameters)
+        self._response_deadline = time.monotonic() + RESPONSE_TIMEOUT
+        try:
+            cursor.execute(sql, parameters)
+        finally:
+            self._response_deadline = math.inf
         return cursor
 
     def close(self):
@@ -52,7 +59,10 @@ class Work:
             self.execute(self._rollback_statement())
 
     def _open(self, deadline):
-        def shut_down():
+        def shut_down_when_late():
+            while (remaining := min(deadline, self._response_deadline) - time.monotonic()) > 0:
+                if closed.wait(min(remaining, RESPONSE_TIMEOUT)):
+                    return
             with contextlib.suppress(OSError):
                 duplicate.shutdown(socket.SHUT_RDWR)
 
@@ -60,9 +70,9 @@ class Work:
         self._resources.callback(self._disconnect)
         duplicate = self._resources.enter_context(socket.socket(fileno=os.dup(descriptor)))
 
-        timer = threading.Timer(deadline - time.monotonic(), shut_down)
-        timer.start()
-        self._resources.callback(timer.cancel)
+        closed = threading.Event()
+        threading.Thread(target=shut_down_when_late).start()
+        self._resources.callback(closed.set)
 
     def _disconnect(self):
         with contextlib.suppress(*DRIVER_ERRORS):
@@ -73,7 +83,7 @@ class Work:
         try:
             self._check_database()
         except VowError as error:
-            if self.xid or error.code == "VOW-5170":
+            if self.xid or error.code in ("VOW-5170", "VOW-5023"):
                 raise
             self._check_error = error
 
@@ -83,9 +93,13 @@ class Work:
         first = self._send_check(request)
 
         # Read only now, because an earlier position would look like that of a copy.
-        table_id, position = map(int, self._read_identity(first.get("cluster_id", 0)))
+        table_id, position, is_writable = map(int, self._read_identity(first.get("cluster_id", 0)))
 
         if table_id and first:
+            # The position of a demoted primary has stopped, so the cluster would report a copy.
+            if not is_writable and position < first["expected"].get("position", 0):
+                raise fail("transient", self.resource, "the server is read-only, and lacks the latest writes of the primary")
+
             found = {"table_id": table_id, "position": position}
             second = self._send_check(request | self._role | {"expected": first["expected"], "found": found})
             if "wrong_database" in second:
@@ -105,16 +119,16 @@ class Work:
         return response
 
     def _read_identity(self, cluster):
-        """Returns the table ID and the position. Both are 0 in a database without an agent."""
+        """Returns the table ID, the position, and whether the server is writable. The numbers are 0 without an agent."""
         rows = f"from vow_branch where xid = '{'0' * 40}'"
-        table_id = f"select nonce {rows} and branch = 'id' and {self.IS_WRITABLE}"  # A demoted primary looks like a copy.
+        table_id = f"select nonce {rows} and branch = 'id'"
         position = f"select deadline {rows} and kind = 'position' and action = '{self.resource}' and nonce = {cluster}"
         try:
-            return self._select_briefly(f"coalesce(({table_id}), 0), coalesce(({position}), 0)")
+            return self._select_briefly(f"coalesce(({table_id}), 0), coalesce(({position}), 0), {self.IS_WRITABLE}")
         except DRIVER_ERRORS as error:
             if not self._is_missing_table(error):
                 raise
-            return 0, 0
+            return 0, 0, True
 
     def _marker_key(self):
         if not self.table_id:

@@ -18,8 +18,8 @@ import vow.internal.Session;
  */
 record DatabaseCheck(Coordinator coordinator, String resource, boolean mayWait) {
   /** Both numbers are 0 in a database without an agent. */
-  record Identity(long tableId, long position) {
-    static final Identity NONE = new Identity(0, 0);
+  record Identity(long tableId, long position, boolean isWritable) {
+    static final Identity NONE = new Identity(0, 0, true);
   }
 
   /** Unless the result {@code isFinal}, it holds for only one branch. */
@@ -39,6 +39,12 @@ record DatabaseCheck(Coordinator coordinator, String resource, boolean mayWait) 
     Identity found = reader.read(first.body().path("cluster_id").asLong());
     if (found.tableId() == 0 || first.isNotFound()) {
       return new Result(found.tableId(), found.tableId() != 0); // An agent may still create a missing ID.
+    }
+
+    // The position of a demoted primary has stopped, so the cluster would report a copy. A new connection may reach
+    // the successor.
+    if (!found.isWritable() && found.position() < first.body().path("expected").path("position").asLong()) {
+      throw Errors.TRANSIENT.with(resource, "the server is read-only, and lacks the latest writes of the primary");
     }
 
     request.put("role", session.role()).put("is_superuser", session.isSuperuser());

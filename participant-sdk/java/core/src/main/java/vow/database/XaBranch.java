@@ -180,25 +180,24 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
       });
     } catch (VowException error) {
       // Work without an xid may commit locally, which needs neither the coordinator nor an agent.
-      if (xid != null || error.code().equals(Errors.DATABASE_REJECTED.code())) {
+      boolean isWrongDatabase = List.of(Errors.DATABASE_REJECTED.code(), Errors.TRANSIENT.code()).contains(error.code());
+      if (xid != null || isWrongDatabase) {
         throw error;
       }
       checkFailure = error;
     }
   }
 
-  /**
-   * {@code select} is that keyword, with any hint. The table ID is missing unless the server {@code isWritable}, because
-   * a demoted primary would look like a copy. The branch's first write then fails, and closes the connection.
-   */
+  /** {@code select} is that keyword, with any hint. {@code isWritable} is a condition. */
   final Identity queryIdentity(String select, String isWritable, long cluster) throws SQLException {
     String rows = " from " + database.table("vow_branch") + " where xid = '" + "0".repeat(40) + "'";
-    String tableId = "select nonce" + rows + " and branch = 'id' and " + isWritable;
+    String tableId = "select nonce" + rows + " and branch = 'id'";
     String position = "select deadline" + rows + " and kind = 'position' and action = '" + database.name()
         + "' and nonce = " + cluster;
 
-    List<String> row = queryRow(select + " coalesce((" + tableId + "), 0), coalesce((" + position + "), 0) limit 1");
-    return new Identity(Long.parseLong(row.get(0)), Long.parseLong(row.get(1)));
+    List<String> row = queryRow(select + " coalesce((" + tableId + "), 0), coalesce((" + position + "), 0), "
+        + "case when " + isWritable + " then 1 else 0 end limit 1");
+    return new Identity(Long.parseLong(row.get(0)), Long.parseLong(row.get(1)), row.get(2).equals("1"));
   }
 
   /** Returns the insert of the marker. It fails where no agent has registered the resource. */
