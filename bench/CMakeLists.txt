@@ -48,6 +48,10 @@ target_link_libraries(bench_scale_out PRIVATE vow_bench_processes vow_sdk)
 add_executable(vow_bench_tcc_load compare/tcc_load.cc)
 target_link_libraries(vow_bench_tcc_load PRIVATE vow_sdk fmt::fmt)
 
+# The network of latency/compare.py.
+add_executable(vow_bench_delay latency/delay.cc xa/network.cc)
+target_link_libraries(vow_bench_delay PRIVATE vow_bench_processes)
+
 # Row contention.
 foreach(name rows deadlocks)
   add_executable(bench_${name} ${name}.cc)

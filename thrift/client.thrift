@@ -117,7 +117,10 @@ struct TransactionResponse {
   2: Reason reason = Reason.none,
   /** Number of branches that have not yet confirmed the outcome. */
   3: i32 unfinished = 0,
-  /** Cause of the rejection, if the verdict is `invalid`, `denied` or `overloaded`. */
+  /**
+   * Cause of the rejection, if the verdict is `invalid`, `denied` or `overloaded`. For a commit that gets
+   * `vote_refused`, it is the error of the branch, which then also supplies `code`, `retryable` and `remedy`.
+   */
   4: optional string message,
   /** Thrift address of the leader, if the verdict is `not_leader` and the leader is known. */
   5: optional string leader,
@@ -187,6 +190,20 @@ enum VoteKind {
   prepared = 1,
   read_only = 2,
   refused = 3,
+  /** The request of a branch that was enlisted with its nonce has failed, and the commit need not list the branch. */
+  withdrawn = 4,
+}
+
+/** Error that has kept a branch from preparing. */
+struct Refusal {
+  /** Error code, such as "VOW-5217". */
+  1: string code (check = "identifier", max = "16"),
+  /** Human-readable cause, truncated to 1,000 bytes. */
+  2: string message,
+  /** Human-readable advice, truncated to 500 bytes. */
+  3: string remedy = "",
+  /** True if a new transaction may succeed. */
+  4: bool retryable = false,
 }
 
 /** Vote of a branch in phase one. */
@@ -211,17 +228,24 @@ struct Vote {
    * the resource under this ID, the resource counts as unserved.
    */
   9: optional i64 table_id,
+  /** For a `refused` vote: the error that the initiator's commit reports. Requires `supports_late_votes`. */
+  10: optional Refusal error,
 }
 
-/** Registration of a branch that is shared by several calls and is prepared only at commit. */
+/**
+ * Registration of a branch that has not voted yet. With `enlistment`, the branch is shared by several calls, and is
+ * prepared on a command at the commit. With `nonce`, its service responds first, and then votes without a command.
+ */
 struct Enlistment {
   1: string xid (check = "xid"),
   2: string branch (check = "branch"),
   3: string resource (check = "name", max = "64"),
-  /** Session that receives the prepare command. */
+  /** Session of the process that has the branch. */
   4: i64 session (max = "72057594037927935", as_string = "true"),
   /** Random value that the vote must repeat. */
-  5: i64 enlistment (as_string = "true"),
+  5: i64 enlistment = 0 (as_string = "true"),
+  /** Nonce that the late vote must have. Requires `supports_late_votes`. */
+  6: optional i64 nonce (min = "1", max = "1099511627775"),
 }
 
 /** Saga that starts if and only if its transaction commits. */
@@ -516,6 +540,8 @@ struct OpenSessionRequest {
    * counts the process as an instance.
    */
   7: optional list<i32> superseded_incarnations (count = "1000"),
+  /** True if the session only saves round trips. The leader rejects it once half of its capacity is in use. */
+  8: optional bool is_optional,
   /** Set if the process serves branches of registered transactions. */
   30: optional RegisteredParticipant participant,
 }
@@ -545,6 +571,8 @@ struct OpenSessionResponse {
   11: bool drained = false,
   /** True if a stateless participant can share branches through this session. Absent before 0.3.0. */
   12: bool supports_stateless_sharing = false,
+  /** True if a service can enlist a nonce, respond, and vote afterwards. Absent before 0.3.0. */
+  13: bool supports_late_votes = false,
 }
 
 /** Request to close a session. */

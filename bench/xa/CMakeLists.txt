@@ -7,7 +7,7 @@ set_source_files_properties(traffic.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(vow_bench_accounts PUBLIC vow_bench_processes vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite
   vow_postgres_server vow_mysql_server)
 
-foreach(name xa_pg xa_mysql xa_mariadb xa_sqlite xa_counts xa_latency failover_rows)
+foreach(name xa_pg xa_mysql xa_mariadb xa_sqlite xa_counts failover_rows)
   add_executable(bench_${name} ${name}.cc)
   target_link_libraries(bench_${name} PRIVATE vow_bench_accounts)
   # `./dev bench` expects all benchmarks in one directory.

@@ -21,14 +21,19 @@ struct ServiceMessage {
   Work work{};
   std::array<char, 500> header{};     // Vow's context or branches
   std::array<char, 200> resources{};  // the header vow-resources
+  std::array<char, 20> calls{};       // the header vow-calls of a request
 
   // `name` is that of `header`.
   void set_headers(std::string_view name, const headers& all) {
     all.at(std::string(name)).copy(header.data(), header.size() - 1);
     all.at(std::string(resources_header)).copy(resources.data(), resources.size() - 1);
+    if (const auto mode = all.find(std::string(calls_header)); mode != all.end())
+      mode->second.copy(calls.data(), calls.size() - 1);
   }
   [[nodiscard]] headers get_headers(std::string_view name) const {
-    return {{std::string(name), header.data()}, {std::string(resources_header), resources.data()}};
+    return {{std::string(name), header.data()},
+            {std::string(resources_header), resources.data()},
+            {std::string(calls_header), calls.data()}};
   }
 };
 

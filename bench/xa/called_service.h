@@ -1,7 +1,7 @@
 // Puts a database behind a service, which both Vow and the floor call over Unix sockets.
 //
-// The service has its own threads and its own vow::client, but shares the benchmark's process. It prepares its branch
-// before it responds. The floor then commits with a second call; Vow's coordinator sends a command instead.
+// The service has its own threads and its own vow::client, but shares the benchmark's process. The floor prepares
+// before it responds, and commits with a second call. Vow prepares after the response, and its coordinator sends a command.
 #pragma once
 
 #include <memory>

@@ -18,7 +18,7 @@ VerdictError verdict_error(Verdict verdict, Reason reason) {
               "See the participant's log for the error. On PostgreSQL, max_prepared_transactions must not be 0."};
     case Reason::vote_missing:
       return {"VOW-2104", true,
-              "Retry the transaction."};
+              "Retry the transaction. If a service is frozen between requests, set its option `share` to false, so that it prepares before it responds."};
     case Reason::vote_not_listed:
       return {"VOW-2105", false,
               "Retry the transaction."};

@@ -42,6 +42,8 @@ class Coordinator {
   // Returns the limit, its value and the remedy for the verdict `overloaded` that a request has just
   // received.
   [[nodiscard]] virtual std::string describe_overload() const = 0;
+  // Returns the error with which a branch of the transaction has refused, or null.
+  [[nodiscard]] virtual std::shared_ptr<const txn::Refusal> find_refusal(const txn::Xid& xid) const = 0;
   // Returns the leader's addresses, which are empty if no leader is known.
   [[nodiscard]] virtual MemberAddresses leader() const = 0;
   [[nodiscard]] virtual std::map<NodeId, MemberAddresses> members() const = 0;

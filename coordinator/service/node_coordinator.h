@@ -94,6 +94,9 @@ class NodeCoordinator final : public Coordinator {
   std::string describe_overload() const override {
     return leader_ ? leader_->ledger().last_rejection().message : std::string();
   }
+  std::shared_ptr<const txn::Refusal> find_refusal(const txn::Xid& xid) const override {
+    return leader_ ? std::as_const(*leader_).transactions().find_refusal(xid) : nullptr;
+  }
   MemberAddresses leader() const override { return local_.leader(); }
   std::map<NodeId, MemberAddresses> members() const override { return machine().members(); }
   const node::Node& node() const override { return *local_.node; }

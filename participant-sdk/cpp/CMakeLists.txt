@@ -12,7 +12,7 @@ vow_library(sdk
     transaction/called_service.cc transaction/initiator.cc transaction/native_initiator.cc transaction/registered_initiator.cc
     transaction/retry_loop.cc transaction/standalone_initiator.cc transaction/transaction.cc
     transaction/parts/branches.cc transaction/parts/callbacks.cc transaction/parts/calls.cc transaction/parts/gate.cc
-    transaction/parts/lock_waits.cc transaction/parts/named_locks.cc transaction/parts/requests.cc transaction/parts/resource_uses.cc transaction/parts/row_locks.cc transaction/parts/transaction_context.cc
+    transaction/parts/late_votes.cc transaction/parts/lock_waits.cc transaction/parts/named_locks.cc transaction/parts/requests.cc transaction/parts/resource_uses.cc transaction/parts/row_locks.cc transaction/parts/transaction_context.cc
     support/work_scope.cc
     databases/doctor/doctor.cc databases/mysql/branch_table.cc databases/mysql/check.cc databases/mysql/error_mapping.cc databases/mysql/names.cc
     databases/mysql/error_watch.cc databases/mysql/binlog_tools.cc databases/mysql/server_errors.cc

@@ -11,7 +11,7 @@ import (
 )
 
 // run calls fn, prepares the branches, and calls decide. Even after a panic, it rolls back or releases every
-// branch.
+// branch. If a called service may respond first, it leaves all that to service.pendingVote.
 func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn, decide func(context.Context) error,
 ) (err error) {
 	ctx, span := t.process.startSpan(ctx, spanName, traceparent)
@@ -22,7 +22,9 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	err = errPanicked
 	defer func() {
 		t.stopWork(cancel)
-		t.releaseBranches(ctx, err)
+		if t.service.pendingVote == nil {
+			t.releaseBranches(ctx, err)
+		}
 		err = t.explain(err)
 		if err != nil {
 			err = t.abort(ctx, err)
@@ -54,8 +56,15 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 		if err := t.releaseReads(ctx); err != nil {
 			return t.blameTransient(ctx, err)
 		}
+		if ctx.Err() == nil && t.reserveLateVote() {
+			t.service.pendingVote = func() { t.voteLate(ctx) }
+			return nil
+		}
 	}
+	return t.prepareAndDecide(ctx, decide)
+}
 
+func (t *transaction) prepareAndDecide(ctx context.Context, decide func(context.Context) error) error {
 	// Prepare nothing without a session, because its locks would stay for the whole outage.
 	if err := t.checkReachable(ctx); err != nil {
 		return err

@@ -21,6 +21,8 @@ type branch struct {
 
 	active *database.Branch // of an xa branch that this process began, until its prepare
 	access *database.Access // the application's use of that branch
+
+	isEnlisted func() bool // waits for the response to the enlistment of its nonce; nil if it has sent none
 }
 
 // isActive reports whether the branch is an xa branch that is not yet prepared.

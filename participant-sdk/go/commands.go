@@ -159,7 +159,9 @@ func (c *Client) prepareShared(cmd *wire.Command) {
 	if s != nil {
 		ballot.Preparation = s.Preparation
 		ballot.Enlistment = s.enlistment
-		if s.prepareOnce(cmd.Traceparent) {
+		if err := s.prepareOnce(cmd.Traceparent); err != nil {
+			ballot.Error = wire.NewRefusal(err)
+		} else {
 			ballot.Kind = "prepared"
 		}
 	}

@@ -78,6 +78,7 @@ func (t *transaction) enlistOwn(ctx context.Context, view branchView) (*database
 	err := b.begin(ctx, t.deadline, role)
 	if err == nil {
 		b.access.Transaction = view
+		b.access.OnFirstWrite = func() { t.enlistNonce(b) }
 	}
 	return b.access, t.adopt(ctx, b, err)
 }

@@ -49,7 +49,8 @@ const (
 	ShareOnRequest SharePolicy = iota
 	// ShareAlways also shares for callers of release 0.2.0, which send no call mode.
 	ShareAlways
-	// ShareNever declines, so that a second call after a write fails. It suits a process that is frozen between requests.
+	// ShareNever declines, so that a second call after a write fails, and prepares before the response. It suits a
+	// process that is frozen between requests.
 	ShareNever
 )
 

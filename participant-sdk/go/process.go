@@ -26,6 +26,8 @@ type process struct {
 
 	resourceNames func() []string // returns the sorted names of the databases that it serves
 
+	pendingVotes pendingVotes
+
 	branches branchTable
 	shared   sync.Map // the *sharedBranch of each branch key
 	served   sync.Map // each servedPath, until its deadline

@@ -79,6 +79,8 @@ type Resource struct {
 
 	escapedName string // as in the header vow-resources
 
+	hasAcceptedVote atomic.Bool // the latest vote of a called service was accepted
+
 	unmarked      sync.Map // the statements that LogUnmarked has logged
 	unmarkedCount atomic.Int64
 }

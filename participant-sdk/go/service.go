@@ -100,8 +100,9 @@ func (in Incoming) calls() (CallMode, wire.Uses, error) {
 
 // Serve runs fn in the transaction of a request over any protocol. [Client.Middleware] uses it for HTTP.
 //
-// If fn succeeds, Serve prepares the work, votes, and returns the headers for the response, which must
-// not be sent earlier. For an error, see [ProblemOf]. If fn rejects the request with a [*Problem] of the class
+// If fn succeeds, Serve returns the headers for the response, which must not be sent earlier. The prepare and
+// the vote may continue meanwhile, and the commit waits for them.
+// For an error, see [ProblemOf]. If fn rejects the request with a [*Problem] of the class
 // 4xx, Serve may return the headers together with that error; a caller that expects the rejection can then continue.
 //
 // If the request has no transaction, the mode decides, and there are no headers. If an outer Serve already handles
@@ -226,7 +227,11 @@ func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Co
 	hasSucceeded := false
 	defer func() {
 		t.abandonShared() // after a panic or a failure, the request still has its shared branches
-		t.finish(hasSucceeded)
+		if t.service.pendingVote != nil {
+			go t.service.pendingVote()
+		} else {
+			t.finishServing(ctx, hasSucceeded)
+		}
 	}()
 
 	handle := func(ctx context.Context) error {
@@ -240,6 +245,9 @@ func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Co
 	if failure != nil && !t.isCleanRejection(failure) {
 		return nil, failure
 	}
+	if failure != nil {
+		t.withdrawNonces(ctx)
+	}
 
 	branches, sharedUses, err := t.handOverShared(ctx, failure == nil)
 	if err != nil {
@@ -251,12 +259,17 @@ func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Co
 		t.remote = append(t.remote, branches...)
 		branches = t.preparations()
 	}
-	if hasSucceeded && t.callbacks != nil {
-		t.process.workers.Go(func() { t.runCallbacksLater(ctx) })
-	}
 
 	uses := t.ownUses().With(t.uses.reported...).With(sharedUses...)
 	return map[string]string{BranchesHeader: wire.FormatBranches(branches), resourcesHeader: uses.String()}, failure
+}
+
+// finishServing ends a called service's part, once its votes have had their responses.
+func (t *transaction) finishServing(ctx context.Context, hasSucceeded bool) {
+	t.finish(hasSucceeded)
+	if hasSucceeded && t.callbacks != nil {
+		t.process.workers.Go(func() { t.runCallbacksLater(ctx) })
+	}
 }
 
 // checkUsed applies the policy if the handler has done nothing in the transaction.

@@ -105,10 +105,10 @@ func (s *sharedBranch) watch(deadline time.Time) {
 	}
 }
 
-// prepareOnce prepares the branch unless an earlier command has, and reports whether it is prepared.
-func (s *sharedBranch) prepareOnce(traceparent string) bool {
+// prepareOnce prepares the branch unless an earlier command has.
+func (s *sharedBranch) prepareOnce(traceparent string) error {
 	if s.isPrepared {
-		return true
+		return nil
 	}
 
 	p := s.resource.process
@@ -120,5 +120,5 @@ func (s *sharedBranch) prepareOnce(traceparent string) bool {
 		p.log.WarnContext(ctx, "cannot prepare a shared branch", "xid", s.XID, "error", err)
 	}
 	s.isPrepared = err == nil
-	return s.isPrepared
+	return err
 }

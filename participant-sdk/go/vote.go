@@ -23,7 +23,9 @@ func (t *transaction) vote(ctx context.Context) error {
 	}
 
 	err := inParallel(t.branches, func(b *branch) error {
-		return t.checkAccepted(t.process.cluster.SendVote(voting, t.xid, b.preparedVote()))
+		err := t.checkAccepted(t.process.cluster.SendVote(voting, t.xid, b.preparedVote()))
+		b.resource.hasAcceptedVote.Store(err == nil)
+		return err
 	})
 	if errors.Is(err, ErrRolledBack) {
 		t.execute(ctx, wire.Rollback)

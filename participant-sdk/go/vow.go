@@ -36,6 +36,7 @@ func NewClient(config Config) (*Client, error) {
 		log:      config.Logger.With("component", "vow"),
 		workers:  workers,
 		ctx:      workers.Context(),
+		pendingVotes: make(pendingVotes, maxPendingVotes),
 		branches: branchTable{inUse: map[string]func(){}},
 		steps:    map[string]func(*wire.Command){},
 		sagas:    map[string]func(*session.Session, *wire.Command){},
@@ -67,11 +68,12 @@ func NewClient(config Config) (*Client, error) {
 	return c, nil
 }
 
-// Close stops the background work, releases the named locks, and closes the databases. It waits for running
-// callbacks, whose contexts it cancels. Other processes, or the next start of this one, finish the remaining
-// branches.
+// Close stops the background work, releases the named locks, and closes the databases. It waits for up to 5 s for
+// the votes that follow their responses, and for running callbacks, whose contexts it cancels. Other processes, or the
+// next start of this one, finish the remaining branches.
 func (c *Client) Close() error {
 	c.closeOnce.Do(func() {
+		c.pendingVotes.drain(confirmTimeout)
 		c.workers.Stop(errs.ErrClosed)
 
 		// Neither changes after the cancellation.

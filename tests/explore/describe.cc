@@ -40,6 +40,10 @@ std::string Model::describe(Step step) const {
       return subject + " finishes as read-only";
     case StepKind::refuse:
       return subject + " refuses";
+    case StepKind::respond:
+      return subject + " responds before it prepares";
+    case StepKind::withdraw:
+      return subject + "'s request fails";
     case StepKind::crash:
       return subject + "'s participant crashes";
     case StepKind::commit_branch:
@@ -83,7 +87,7 @@ std::string Model::describe(Step step) const {
     case StepKind::free_tables:
       return "the other transactions expire";
     case StepKind::session_ends:
-      return "the session of the shared branch ends";
+      return "the session that has enlisted b ends";
     case StepKind::election:
       return fmt::format("a leader of term {} is elected", step.term);
     case StepKind::resume:

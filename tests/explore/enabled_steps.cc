@@ -77,8 +77,11 @@ void Model::add_participant_steps(const World& world, std::vector<Step>& steps) 
     const auto add = [&](StepKind kind) { steps.push_back({kind, 0, p}); };
     const BranchState state = world.branches[p];
     const bool is_shared = scope_.shared && p >= 2;
+    const bool votes_late = scope_.votes_late && p >= 2;
+    if (votes_late) add_late_vote_steps(world, p, steps);
+
     const bool may_prepare = is_shared ? state == BranchState::working && world.sent_prepare != 0
-                                       : state == BranchState::not_started;
+                                       : state == BranchState::not_started && !votes_late;
     if (is_shared && state == BranchState::not_started) add(StepKind::enlist);
     if (may_prepare) {
       add(StepKind::prepare);
@@ -92,6 +95,18 @@ void Model::add_participant_steps(const World& world, std::vector<Step>& steps) 
     if (has(world.sent_rollback, p)) add(StepKind::rollback_branch);
     if (VOW_INJECTED_BUG(rolls_back_on_timeout)) add(StepKind::unilateral_rollback);
   }
+}
+
+// A service may always prepare first. It responds first only after its enlistment was accepted, and then cannot withdraw.
+void Model::add_late_vote_steps(const World& world, std::uint8_t preparation, std::vector<Step>& steps) {
+  const auto add = [&](StepKind kind) { steps.push_back({kind, 0, preparation}); };
+  if (world.branches[preparation] == BranchState::not_started) add(StepKind::enlist);
+  if (world.branches[preparation] != BranchState::working) return;
+
+  add(StepKind::prepare);
+  if (has(world.responded, preparation)) return add(StepKind::refuse);
+  add(StepKind::withdraw);
+  if (has(world.enlisted, preparation)) add(StepKind::respond);
 }
 
 // The initiator requests commit once, and lists at most one started preparation of each branch.
@@ -118,9 +133,10 @@ void Model::add_message_steps(const World& world, std::uint8_t term, std::vector
     if (state == BranchState::not_started) continue;
     const bool enlists =
         state == BranchState::working || (scope_.late_enlistments && state != BranchState::not_started);
-    if (scope_.shared && p >= 2 && enlists) add(StepKind::enlistment, p);
-    if (was_prepared(state) || state == BranchState::read_only || state == BranchState::refused)
-      add(StepKind::vote, p);
+    if ((scope_.shared || scope_.votes_late) && p >= 2 && enlists) add(StepKind::enlistment, p);
+    const bool has_no_work =
+        state == BranchState::read_only || state == BranchState::refused || state == BranchState::withdrawn;
+    if (was_prepared(state) || has_no_work) add(StepKind::vote, p);
     if (was_prepared(state)) add(StepKind::query, p);
     if (was_prepared(state)) add(StepKind::watcher_query, p);
     if (has_ended(state)) add(StepKind::confirmation, p);
@@ -135,7 +151,7 @@ void Model::add_message_steps(const World& world, std::uint8_t term, std::vector
 void Model::add_log_steps(const World& world, std::vector<Step>& steps) const {
   if (world.deadline_passed == 0) steps.push_back({StepKind::deadline_passes, scope_.term, 0});
   steps.push_back({StepKind::tick, scope_.term, 0});
-  if (scope_.shared) steps.push_back({StepKind::session_ends, scope_.term, 0});
+  if (scope_.shared || scope_.votes_late) steps.push_back({StepKind::session_ends, scope_.term, 0});
   if (scope_.capped && world.deadline_passed == 0) {
     const std::uint8_t other = world.leader(scope_.term).tables_filled;
     if (other == 0) steps.push_back({StepKind::fill_tables, scope_.term, 0});

@@ -55,6 +55,9 @@ TEST(InjectedBugs, CatalogMatchesSources) {
   for (const char* name : {"empty_restore_presumes_abort", "epoch_ignored", "restore_presumes_abort",
                            "unnamed_branch_rolls_back"})
     EXPECT_EQ(in_code.erase(name), 1u) << name;
+  // Neither has it time, nor a third branch whose vote keeps the commit waiting.
+  for (const char* name : {"lost_late_vote_awaited", "late_vote_enlists_after_commit"})
+    EXPECT_EQ(in_code.erase(name), 1u) << name;
   std::set<std::string> in_table;
   for (const InjectedBug& bug : injected_bugs()) in_table.insert(bug.name);
   EXPECT_THAT(in_table, ::testing::ContainerEq(in_code));

@@ -19,6 +19,7 @@ enum class InputKind : std::uint8_t {
   vote_prepared,
   vote_read_only,
   vote_refused,
+  vote_withdrawn,
   enlist,
   query,  // outcome query by a participant that holds prepared state
   watch,  // outcome query by a watcher
@@ -34,7 +35,7 @@ enum class InputKind : std::uint8_t {
   tick,
   fill_tables,  // other transactions take the only tombstone slot and the only open slot
   free_tables,
-  session_ends,  // the session that has enlisted the shared branch; its process may be alive
+  session_ends,  // the session that has enlisted `b`; its process may be alive
   // The log.
   apply_decide,           // carries a set
   apply_leftover_decide,  // the same, in an entry of a later term

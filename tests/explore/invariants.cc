@@ -9,7 +9,7 @@ namespace {
 
 bool may_have_prepared(BranchState state) {
   return state != BranchState::not_started && state != BranchState::working &&
-         state != BranchState::read_only && state != BranchState::refused;
+         state != BranchState::read_only && state != BranchState::refused && state != BranchState::withdrawn;
 }
 
 void check_atomicity(const World& world, std::optional<Set> decision) {
@@ -62,6 +62,14 @@ void check_exactness(const World& world, Set decision) {
                                          names_of(decision), names_of(world.listed)));
 }
 
+// The caller relies on a response, even if the commit request omits it. Another copy of the request may stand in.
+void check_responses(const World& world, std::optional<Set> decision) {
+  const bool has_succeeded = decision || (world.reported & reported_nothing_to_commit) != 0;
+  if (world.responded != 0 && has_succeeded && (decision.value_or(0) & all_of_b) == 0)
+    throw InvariantViolation(
+        fmt::format("{} has responded, but the transaction succeeds without `b`", names_of(world.responded)));
+}
+
 void check_completeness(const World& world, Set decision) {
   for (std::uint8_t i = 0; i < world.log_size; ++i) {
     if (world.log[i].kind != EntryKind::finish) continue;
@@ -88,6 +96,7 @@ void check_invariants(const World& world, std::uint8_t xid_term) {
   const std::optional<Set> decision = decided(world, xid_term);
   check_atomicity(world, decision);
   check_consistency(world, decision);
+  check_responses(world, decision);
   if (!decision) return;
   check_exactness(world, *decision);
   check_completeness(world, *decision);

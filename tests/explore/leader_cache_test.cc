@@ -55,7 +55,9 @@ class Walk {
   [[nodiscard]] bool is_possible(Input input) const {
     switch (input.kind) {
       case InputKind::enlist:
-        return scope_.shared && input.operand >= 2;
+        return (scope_.shared || scope_.votes_late) && input.operand >= 2;
+      case InputKind::vote_withdrawn:
+        return scope_.votes_late && input.operand >= 2;
       case InputKind::apply_decide:
         return proposed_ != 0 && !decided_;
       case InputKind::apply_leftover_decide:

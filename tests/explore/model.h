@@ -40,6 +40,7 @@ class Model {
 
  private:
   void add_participant_steps(const World& world, std::vector<Step>& steps) const;
+  static void add_late_vote_steps(const World& world, std::uint8_t preparation, std::vector<Step>& steps);
   void add_message_steps(const World& world, std::uint8_t term, std::vector<Step>& steps) const;
   void add_commit_requests(const World& world, std::vector<Step>& steps) const;
   void add_log_steps(const World& world, std::vector<Step>& steps) const;

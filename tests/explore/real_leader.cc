@@ -18,6 +18,7 @@ constexpr std::uint64_t other_noticed_ms = begin_ms + 3'000;
 constexpr std::uint64_t grace_past_ms = deadline_ms + 62'000;
 constexpr std::uint64_t hours_later_ms = deadline_ms + 7'200'000;
 constexpr std::uint64_t first_enlistment = 11;
+constexpr std::uint32_t enlisting_session = 2;  // of a branch that votes late
 
 const txn::BranchName branch_a = *txn::BranchName::parse("a");
 const txn::BranchName branch_b = *txn::BranchName::parse("b");
@@ -84,6 +85,7 @@ Transition RealLeader::feed(Input input) {
       advance_time(input.kind);
       break;
     case InputKind::session_ends:
+      if (scope_.votes_late) table_->retire_session(enlisting_session);
       table_->sweep(now_ms_, [](const txn::OpenBranch& branch) { return !branch.awaits_vote(); });
       break;
     case InputKind::apply_decide:
@@ -125,8 +127,14 @@ txn::Response RealLeader::handle_request(Input input) {
       return table_->vote(vote_of(input.operand, VoteKind::read_only), now_ms_);
     case InputKind::vote_refused:
       return table_->vote(vote_of(input.operand, VoteKind::refused), now_ms_);
+    case InputKind::vote_withdrawn:
+      return table_->vote(vote_of(input.operand, VoteKind::withdrawn), now_ms_);
     case InputKind::enlist: {
       const txn::Vote as_vote = vote_of(input.operand, VoteKind::prepared);
+      if (scope_.votes_late) {
+        const txn::SessionNumber session(enlisting_session);
+        return table_->enlist({xid_, branch_b, "money", session, 0, as_vote.preparation.nonce}, now_ms_);
+      }
       return table_->enlist({xid_, branch_b, "money", as_vote.session, as_vote.enlistment}, now_ms_);
     }
     case InputKind::query:
@@ -251,14 +259,15 @@ std::string RealLeader::key() const {
   put(table_->find(other_) != nullptr);
   put(table_->find(other_open_) != nullptr);
   put(table_->is_below_watermark(xid_));
+  put(table_->is_retired(enlisting_session));
   if (const txn::Transaction* transaction = table_->find(xid_)) {
     put(static_cast<std::size_t>(transaction->state));
     put(transaction->reason == txn::Reason::all_read_only);
     // The order in which the branches arrived does not affect behavior.
-    std::vector<std::array<std::size_t, 3>> branches;
+    std::vector<std::array<std::size_t, 4>> branches;
     for (const txn::OpenBranch& branch : transaction->branches) {
       branches.push_back({number_of(branch.preparation), static_cast<std::size_t>(branch.state),
-                          static_cast<std::size_t>(branch.enlistment)});
+                          static_cast<std::size_t>(branch.enlistment), branch.votes_late ? 1u : 0u});
     }
     std::sort(branches.begin(), branches.end());
     for (const auto& branch : branches) {

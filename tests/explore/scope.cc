@@ -20,6 +20,14 @@ constexpr std::array full = {
           .shared = true,
           .late_enlistments = true,
           .compaction = true},
+    Scope{.name = "late_vote",
+          .description =
+              "like two_branches, but up to two copies of a request for `b` respond before they prepare",
+          .nonces_b = 2,
+          .all_vote_kinds = true,
+          .late_enlistments = true,
+          .votes_late = true,
+          .compaction = true},
     Scope{.name = "earlier_leader",
           .description =
               "like two_branches, but the transaction is in term 2 and the first leader keeps running",
@@ -53,6 +61,13 @@ constexpr std::array quick = {
           .nonces_b = 2,
           .shared = true,
           .late_enlistments = true},
+    Scope{.name = "late_vote_once",
+          .description =
+              "one branch that prepares first, and two copies of one that may respond first, two leaders",
+          .last_term = 2,
+          .nonces_b = 2,
+          .late_enlistments = true,
+          .votes_late = true},
     Scope{.name = "earlier_leader_once",
           .description = "two branches, prepared once each, in the second of three terms",
           .term = 2,

@@ -20,6 +20,8 @@ struct Scope {
   bool all_vote_kinds = false;  // branches may also vote read-only or refuse
   bool shared = false;  // `b` is enlisted and votes when commit asks; its second nonce is a second instance
   bool late_enlistments = false;  // enlistments may arrive after the branch has prepared
+  bool votes_late =
+      false;  // `b` enlists its nonce and may respond before it prepares; a duplicate has the second
   // The limits are one tombstone and one open transaction, which others may use up.
   bool capped = false;
   bool compaction = false;  // decisions are compacted to bits, and the bits are dropped

@@ -15,7 +15,12 @@ using txn::Verdict;
 
 InputKind vote_of(BranchState state) {
   if (state == BranchState::read_only) return InputKind::vote_read_only;
+  if (state == BranchState::withdrawn) return InputKind::vote_withdrawn;
   return state == BranchState::refused ? InputKind::vote_refused : InputKind::vote_prepared;
+}
+
+bool may_respond(const World& world, std::uint8_t preparation) {
+  return world.branches[preparation] == BranchState::working && !has(world.responded, preparation);
 }
 
 Input input_of(const World& world, Step step) {
@@ -81,6 +86,8 @@ World Model::apply_step(const World& before, Step step, std::string* description
     case StepKind::prepare:
     case StepKind::read_only:
     case StepKind::refuse:
+    case StepKind::respond:
+    case StepKind::withdraw:
     case StepKind::crash:
     case StepKind::commit_branch:
     case StepKind::rollback_branch:
@@ -129,6 +136,12 @@ void Model::apply_participant_step(World& world, Step step) {
     case StepKind::refuse:
       state = BranchState::refused;
       break;
+    case StepKind::respond:
+      world.responded = static_cast<Set>(world.responded | set_of(step.operand));
+      break;
+    case StepKind::withdraw:
+      state = BranchState::withdrawn;
+      break;
     case StepKind::crash:
       state = state == BranchState::volatile_committed ? BranchState::prepared : BranchState::lost;
       break;
@@ -142,6 +155,10 @@ void Model::apply_participant_step(World& world, Step step) {
     default:
       state = BranchState::rolled_back;
   }
+
+  // The acceptance matters only until the branch has responded, and would otherwise multiply the states.
+  if (state != BranchState::working || step.kind == StepKind::respond)
+    world.enlisted = static_cast<Set>(world.enlisted & ~set_of(step.operand));
 }
 
 void Model::deliver_message(World& world, Step step, std::string* description) {
@@ -150,8 +167,11 @@ void Model::deliver_message(World& world, Step step, std::string* description) {
   const Verdict verdict = feed(world, step.term, input);
   if (description != nullptr && verdict != Verdict{}) *description += fmt::format(": {}", name(verdict));
   switch (step.kind) {
-    case StepKind::vote:
     case StepKind::enlistment:
+      if (scope_.votes_late && verdict == Verdict::accepted && may_respond(world, step.operand))
+        world.enlisted = static_cast<Set>(world.enlisted | set_of(step.operand));
+      [[fallthrough]];
+    case StepKind::vote:
     case StepKind::query:
       record_verdict(world, step.operand, verdict);
       break;

@@ -25,6 +25,7 @@ enum class BranchState : std::uint8_t {
   prepared,
   read_only,  // finished at its vote
   refused,
+  withdrawn,  // its request has failed after the enlistment
   committed,
   rolled_back,
   // Reachable only with bugs injected into participants.
@@ -75,6 +76,9 @@ struct World {
   Set sent_commit = 0;
   Set sent_rollback = 0;
   std::uint8_t sent_prepare = 0;  // applies to the shared branch
+  // Preparations that vote late: those whose enlistment was accepted, and those that have then responded.
+  Set enlisted = 0;
+  Set responded = 0;
   std::uint8_t reported = 0;
   std::uint8_t commit_requested = 0;  // the initiator requested commit
   Set listed = 0;                     // the preparations listed in that request
@@ -97,6 +101,8 @@ enum class StepKind : std::uint8_t {
   prepare,
   read_only,
   refuse,
+  respond,
+  withdraw,
   crash,
   commit_branch,
   rollback_branch,

@@ -14,7 +14,7 @@ vow_test(coordinator IN service
     saga/saga_runs_test.cc txn/txn_view_test.cc status/status_test.cc status/registered_status_test.cc status/pages_test.cc status/saga_status_test.cc time_test.cc lock/lock_service_test.cc txn/outcome_waiters_test.cc access/access_service_test.cc access/quota_test.cc cancellation_test.cc status/memory_test.cc
     saga/http_step_queue_test.cc saga/saga_starter_test.cc txn/trace_quota_test.cc
     registered/phase_two_test.cc registered/registered_service_test.cc registered/row_waits_test.cc
-    registered/stateless_vote_test.cc session/dead_initiator_test.cc txn/unserved_vote_test.cc
+    registered/stateless_vote_test.cc session/dead_initiator_test.cc txn/unserved_vote_test.cc txn/late_vote_test.cc
     quota/ledger_test.cc quota/proposals_test.cc
     restore/restore_test.cc
     membership/membership_test.cc placement_test.cc

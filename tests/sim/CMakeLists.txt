@@ -3,7 +3,7 @@ vow_library(simulator SIMULATES
     arguments.cc
     coordinator/membership_operator.cc coordinator/nemesis.cc coordinator/operator.cc coordinator/options.cc coordinator/program.cc coordinator/scenario.cc
     coordinator/access_checker.cc coordinator/client.cc coordinator/database.cc coordinator/initiator.cc coordinator/lock_checker.cc coordinator/lock_client.cc coordinator/outcome_checker.cc coordinator/participant.cc
-    coordinator/participant_phase_two.cc coordinator/participant_roles.cc coordinator/participant_sagas.cc coordinator/process.cc coordinator/session_checker.cc
+    coordinator/participant_phase_two.cc coordinator/participant_late_votes.cc coordinator/participant_roles.cc coordinator/participant_sagas.cc coordinator/process.cc coordinator/session_checker.cc
     coordinator/participant_recovery.cc coordinator/placement_operator.cc coordinator/recovery_checker.cc coordinator/restorer.cc coordinator/saga_checker.cc coordinator/watcher.cc coordinator/wire.cc
     coordinator/abandonment_checker.cc coordinator/identity_workload.cc coordinator/service_outages.cc
     registered/application.cc registered/branch_store.cc registered/client_checks.cc registered/gateway.cc

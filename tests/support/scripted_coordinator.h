@@ -71,6 +71,7 @@ class ScriptedCoordinator : public services::Coordinator,
   services::RestoreApi& restore() override { return *this; }
   services::StatusApi& status() override { return *this; }
   std::string describe_overload() const override { return "the script rejects the request"; }
+  std::shared_ptr<const txn::Refusal> find_refusal(const txn::Xid& /*xid*/) const override { return nullptr; }
   Problem not_leader_error() const override {
     return {Problem::Code::not_leader, "not the leader", leader().client};
   }

@@ -31,6 +31,18 @@ need_previous_programs() {
     die "cannot build the Go program of release $previous_version; see the errors above"
 }
 
+# Builds its conformance programs for all five SDKs.
+need_previous_sdks() { # PRESET
+  need_previous_sources
+  need_go
+  info "building the SDKs of release $previous_version"
+  (
+    cd "$previous_tree" && mkdir -p build/clients && build_go_program &&
+      build_java_programs vow-conformance && need_typescript_sdk &&
+      { [ -n "${VOW_PREVIOUS_CPP_BANK:-}" ] || VOW_WERROR=OFF build "$1" conformance_bank; }
+  ) || die "cannot build the SDKs of release $previous_version; see the errors above"
+}
+
 # Builds its images, unless Docker has them.
 need_previous_images() {
   local target image

@@ -242,7 +242,7 @@ class EndpointCheck {
   ServiceResponse check_rollback() {
     ServiceCall call(context_, request_, flags_.seata);
     ServiceResponse response = send(call);
-    const FoundBranches found = find_branches(call.xid());
+    const FoundBranches found = await_branches(call.xid(), response);
     const bool is_outside = check_status(response) && !check_joined(response, found);
 
     const Checksums pending = read_checksums(databases_, ignored_, /*if_locked=*/initial_);
@@ -280,7 +280,7 @@ class EndpointCheck {
 
     ServiceCall call(context_, request_, flags_.seata);
     const ServiceResponse response = send(call);
-    if (!check_status(response) || !check_joined(response, find_branches(call.xid()))) return;
+    if (!check_status(response) || !check_joined(response, await_branches(call.xid(), response))) return;
     if (!check_confirmed("commit", call, call.commit(response))) return;
 
     const TableChanges changes = compare_checksums(initial_, read_checksums(databases_, ignored_));
@@ -322,11 +322,9 @@ class EndpointCheck {
 
     if (!response.branches && found.names.empty()) return report_no_sign_of_joining(response.status);
 
-    // Seata's clients list no branches. A shared one has the nonce 0, and is not prepared before the commit.
+    // Seata's clients list no branches.
     const auto listed = response.branches.value_or(std::vector<wire::Preparation>());
-    const bool has_unknown_branch = std::ranges::any_of(listed, [&](const wire::Preparation& branch) {
-      return branch.nonce != 0 && !found.names.contains(branch.branch);
-    });
+    const bool has_unknown_branch = lists_unknown_branch(response, found);
     const bool is_success = is_success_status(response.status);
 
     if (is_success && !response.branches && !flags_.seata) {
@@ -337,7 +335,8 @@ class EndpointCheck {
                    "Send a request that changes a row.");
     } else if (has_unknown_branch) {
       report_.warn("joined", "the service joined, but wrote to a database that is not compared",
-                   "Add --db for each database of the service, and of the services that it calls.");
+                   "Add --db for each database of the service, and of the services that it calls. If none is "
+                   "missing, look for a failed prepare in the service's log.");
     } else {
       report_.pass("joined", "the service joined the transaction");
     }
@@ -384,6 +383,26 @@ class EndpointCheck {
       by_cause[cause].push_back(change);
     }
     for (const auto& [cause, tables] : by_cause) report_.fail(check, message, cause, tables);
+  }
+
+  // A shared branch has the nonce 0, and is not prepared before the commit.
+  [[nodiscard]] static bool lists_unknown_branch(const ServiceResponse& response,
+                                                 const FoundBranches& found) {
+    return response.branches && std::ranges::any_of(*response.branches, [&](const wire::Preparation& branch) {
+             return branch.nonce != 0 && !found.names.contains(branch.branch);
+           });
+  }
+
+  // A service may prepare its branches only after its response.
+  [[nodiscard]] FoundBranches await_branches(const std::string& xid, const ServiceResponse& response) const {
+    const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(2);
+
+    FoundBranches found = find_branches(xid);
+    while (lists_unknown_branch(response, found) && std::chrono::steady_clock::now() < until) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(50));
+      found = find_branches(xid);
+    }
+    return found;
   }
 
   [[nodiscard]] FoundBranches find_branches(const std::string& xid) const {

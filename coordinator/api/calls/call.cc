@@ -197,6 +197,15 @@ void Call::explain_overload(const services::Coordinator& coordinator, std::size_
   overloads_[index] = coordinator.describe_overload();
 }
 
+bool Call::explain_refusal(const services::Coordinator& coordinator, std::size_t index, const txn::Xid& xid) {
+  std::shared_ptr<const txn::Refusal> refusal = coordinator.find_refusal(xid);
+  if (!refusal) return true;
+  if (!admit_response(coordinator, index, refusal->message.size() + refusal->remedy.size())) return false;
+
+  refusals_[index] = std::move(refusal);
+  return true;
+}
+
 wire::TransactionResponse Call::verdict(std::size_t index, const txn::Response& result) const {
   wire::TransactionResponse response;  // the default verdict `unknown` makes the client retry
   const wire::Error* const failure = error(index);
@@ -222,6 +231,13 @@ wire::TransactionResponse Call::verdict(std::size_t index, const txn::Response& 
   }
 
   add_catalog_entry(response);
+  if (const auto found = refusals_.find(index); found != refusals_.end()) {
+    const txn::Refusal& refusal = *found->second;
+    response.__set_code(refusal.code);
+    response.__set_message(refusal.message);
+    response.__set_remedy(refusal.remedy);
+    response.__set_retryable(refusal.retryable);
+  }
   return response;
 }
 

@@ -88,6 +88,9 @@ class Call : public std::enable_shared_from_this<Call> {
                                     std::size_t bytes);
   // Saves the limit behind the verdict `overloaded` that a request has just received, for its message.
   void explain_overload(const services::Coordinator& coordinator, std::size_t index);
+  // Saves the error of the branch that has refused the commit, if there is one. Returns as admit_response() does.
+  [[nodiscard]] bool explain_refusal(const services::Coordinator& coordinator, std::size_t index,
+                                     const txn::Xid& xid);
   // Builds the response of a call that reports errors as verdicts.
   [[nodiscard]] wire::TransactionResponse verdict(std::size_t index, const txn::Response& result) const;
 
@@ -108,6 +111,7 @@ class Call : public std::enable_shared_from_this<Call> {
   std::size_t charged_bytes_ = 0;
   std::map<std::size_t, wire::Error> errors_;
   std::map<std::size_t, std::string> overloads_;
+  std::map<std::size_t, std::shared_ptr<const txn::Refusal>> refusals_;
   std::size_t next_request_ = 0;
   std::function<void()> done_;
 };

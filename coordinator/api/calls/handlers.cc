@@ -86,6 +86,7 @@ OpenSessionRequest to_open_request(const wire::OpenSessionRequest& request, cons
   if (request.__isset.known_epoch) open.known_epoch = request.known_epoch;
   open.superseded_incarnations = request.superseded_incarnations;
   open.is_agent = request.is_agent;
+  open.is_optional = request.is_optional;
 
   for (const wire::ServedResource& item : request.resources)
     open.resources.push_back({item.resource, static_cast<std::uint32_t>(item.weight)});
@@ -115,6 +116,7 @@ wire::OpenSessionResponse to_open_response(const OpenSessionResponse& opened) {
   response.home_cluster_id = opened.home_cluster_id;
   response.drained = opened.drained;
   response.supports_stateless_sharing = true;
+  response.supports_late_votes = true;
   return response;
 }
 

@@ -306,6 +306,12 @@ class TypedCall final : public Call {
         return complete(coordinator, index, &failure);
       }
       if (result.verdict == txn::Verdict::overloaded) explain_overload(coordinator, index);
+
+      // The error may quote the application's data, so only the initiator gets it.
+      if constexpr (std::is_same_v<Request, services::CommitRequest>) {
+        const bool is_refused = result.reason == txn::Reason::vote_refused;
+        if (is_refused && !explain_refusal(coordinator, index, exchanges_[index].request.xid)) return;
+      }
     } else {
       if (!admit_response(coordinator, index, heap_bytes(result))) return;
     }

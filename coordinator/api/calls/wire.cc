@@ -147,6 +147,22 @@ Result<Request, std::string> bind_rows(Request& from) {
   return std::move(from);
 }
 
+// The initiator shows this text, and may log it. So the message names the resource that has sent it.
+std::shared_ptr<const txn::Refusal> to_refusal(const wire::Vote& vote) {
+  constexpr std::size_t max_message_bytes = 1'000;
+  if (!vote.__isset.error) return nullptr;
+
+  const auto clean = [](const std::string& text, std::size_t max_bytes) {
+    return sanitize_utf8(sanitize(text.substr(0, max_bytes)));
+  };
+  return std::make_shared<const txn::Refusal>(
+      txn::Refusal{.code = vote.error.code,
+                   .message = fmt::format("the service of '{}' could not prepare: {}", vote.resource,
+                                          clean(vote.error.message, max_message_bytes)),
+                   .remedy = clean(vote.error.remedy, max_reason_bytes),
+                   .retryable = vote.error.retryable});
+}
+
 }  // namespace
 
 txn::Xid to_xid(const std::string& text) { return txn::parse_xid(text).value_or(txn::Xid()); }
@@ -158,6 +174,7 @@ Result<txn::Vote, std::string> from_wire(wire::Vote& from) {
   if (from.is_stateless && from.table_id == 0)
     return Failure{std::string("a vote with is_stateless must have the table_id of its database")};
 
+  auto error = to_refusal(from);
   return txn::Vote{.xid = to_xid(from.xid),
                    .preparation = preparation(from.branch, from.nonce),
                    .resource = std::move(from.resource),
@@ -165,15 +182,20 @@ Result<txn::Vote, std::string> from_wire(wire::Vote& from) {
                    .session = to_session(from.session),
                    .enlistment = static_cast<std::uint64_t>(from.enlistment),
                    .is_stateless = from.is_stateless,
-                   .table_id = from.table_id};
+                   .table_id = from.table_id,
+                   .error = std::move(error)};
 }
 
 Result<txn::Enlistment, std::string> from_wire(wire::Enlistment& from) {
+  if (from.enlistment != 0 && from.nonce != 0)
+    return Failure{std::string("an enlistment must not have both `enlistment` and `nonce`")};
+
   return txn::Enlistment{.xid = to_xid(from.xid),
                          .branch = *txn::BranchName::parse(from.branch),
                          .resource = std::move(from.resource),
                          .session = to_session(from.session),
-                         .enlistment = static_cast<std::uint64_t>(from.enlistment)};
+                         .enlistment = static_cast<std::uint64_t>(from.enlistment),
+                         .nonce = txn::Nonce(static_cast<std::uint64_t>(from.nonce))};
 }
 
 Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from) {

@@ -14,7 +14,7 @@ txn::Response TxnRouter::enlist(const txn::Enlistment& enlistment) {
 
 txn::Response TxnRouter::vote(const txn::Vote& vote, const DeferOutcome& defer) {
   if (!vote.xid.is_registered()) return native_.vote(vote);
-  if (!defer) return not_for_registered;
+  if (!defer || vote.vote_kind == txn::VoteKind::withdrawn) return not_for_registered;
 
   registered_.register_vote(vote, defer());
   return {txn::Verdict::pending};

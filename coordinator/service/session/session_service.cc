@@ -46,7 +46,7 @@ std::size_t add_voted_resources(wire::LockWait& wait, const registered::Table& r
   }
   if (const txn::Transaction* const transaction = native.find(*xid)) {
     for (const txn::OpenBranch& branch : transaction->branches)
-      if (branch.has_work()) wait.held_resources.push_back(branch.resource);
+      if (branch.has_work() || branch.awaits_vote()) wait.held_resources.push_back(branch.resource);
   }
   return wait.held_resources.size() - reported;
 }
@@ -54,6 +54,16 @@ std::size_t add_voted_resources(wire::LockWait& wait, const registered::Table& r
 }  // namespace
 
 std::optional<Error> SessionService::check_limits(const OpenSessionRequest& request) {
+  // A session that only saves time must leave capacity for those that a process needs.
+  const std::size_t max_optional = leader_.delivery.options().max_optional_sessions;
+  if (request.is_optional && leader_.delivery.session_count() >= max_optional) {
+    return Error{Code::overloaded,
+                 fmt::format("the leader admits no optional session beyond {} sessions, which follows from "
+                             "sessions.max_sessions and http.max_connections",
+                             max_optional),
+                 {}};
+  }
+
   const std::size_t weight = session_weight(request.resources.size());
   if (auto error = check_share(request, Limit::sessions, weight, weight)) return error;
 

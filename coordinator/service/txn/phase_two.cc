@@ -51,6 +51,10 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
     ended.reason = std::move(details.mapped().reason);
     ended.labels = std::move(details.mapped().labels);
   }
+  if (event.response.reason == txn::Reason::vote_refused) {
+    if (const auto refusal = find_refusal(event.xid)) ended.reason = refusal->code + ": " + refusal->message;
+  }
+
   if (is_rollback) store_rollback(ended);
   recent_.add(std::move(ended));
 }

@@ -14,7 +14,7 @@ namespace {
 
 constexpr txn::Response backlog_full{txn::Verdict::overloaded, txn::Reason::backlog_full};
 
-// A shared branch may take long to prepare, and a client suspects the node after 2 s without a response.
+// An enlisted branch may take long to prepare, and a client suspects the node after 2 s without a response.
 constexpr std::uint64_t max_wait_for_votes_ms = 1'000;
 
 // A process that begins to serve a further resource closes its session, and then opens another. It keeps its shared
@@ -126,6 +126,12 @@ txn::Response TxnService::finish_response(const txn::Xid& xid, const txn::Respon
 
 txn::Response TxnService::enlist(const txn::Enlistment& enlistment) {
   if (enlistment.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
+
+  // Only the expiry of its session shows that a late vote will never come.
+  const bool has_session = leader_.delivery.has_session(leader_.local_session(enlistment.session));
+  if (!enlistment.nonce.is_zero() && !has_session && is_open(enlistment.xid))
+    return {txn::Verdict::invalid, txn::Reason::unknown_session};
+
   if (is_overloaded(enlistment.xid, enlistment.resource))
     return finish_response(enlistment.xid, backlog_full);
   return finish_response(enlistment.xid, table_.enlist(enlistment, leader_.clock_ms()));
@@ -135,7 +141,10 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
   ++counters_.votes;
   if (vote.preparation.branch.is_saga_step())
     return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
-  if (vote.vote_kind == txn::VoteKind::prepared && is_overloaded(vote.xid, vote.resource))
+
+  // An enlisted branch has been admitted already, and its service may no longer be able to fail the request.
+  const bool is_prepared = vote.vote_kind == txn::VoteKind::prepared;
+  if (is_prepared && is_overloaded(vote.xid, vote.resource) && !is_awaited(vote))
     return finish_response(vote.xid, backlog_full);
 
   // A repeated commit repeats its votes, which keep their response even if the agent has died since.
@@ -150,7 +159,44 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
     return finish_response(vote.xid,
                            table_.rollback(vote.xid, leader_.clock_ms(), txn::Reason::resource_unserved));
   }
+
+  const bool has_error = vote.vote_kind == txn::VoteKind::refused && vote.error && is_awaited(vote);
+  if (has_error) save_refusal(vote);
   return finish_response(vote.xid, table_.vote(vote, leader_.clock_ms()));
+}
+
+bool TxnService::is_awaited(const txn::Vote& vote) const {
+  const txn::Transaction* const transaction = table_.find(vote.xid);
+  if (transaction == nullptr) return false;
+  if (transaction->state != txn::State::open && transaction->state != txn::State::preparing) return false;
+
+  // A shared branch has no nonce until it votes.
+  return std::ranges::any_of(transaction->branches, [&](const txn::OpenBranch& branch) {
+    const bool is_same = branch.votes_late ? branch.preparation == vote.preparation
+                                           : branch.preparation.branch == vote.preparation.branch;
+    return is_same && branch.awaits_vote();
+  });
+}
+
+// The error only explains the rollback, so a lack of memory drops it instead of failing the vote.
+void TxnService::save_refusal(const txn::Vote& vote) {
+  constexpr std::size_t entry_bytes = 384;
+
+  // Of several errors, the initiator needs the one that a retry would meet again.
+  const std::shared_ptr<const txn::Refusal> earlier = find_refusal(vote.xid);
+  if (earlier && !earlier->retryable) return;
+
+  Ledger& ledger = leader_.ledger;
+  Account* const account = ledger.owner_of(vote.xid.session);
+  if (!ledger.fits(ledger.usage(Limit::labels), account)) return ledger.count_rejection(Limit::labels);
+
+  const std::size_t bytes = vote.error->message.size() + vote.error->remedy.size() + entry_bytes;
+  refusals_[{vote.xid.deadline_ms(), vote.xid}] = {vote.error, ledger.charge(Limit::labels, account, bytes)};
+}
+
+std::shared_ptr<const txn::Refusal> TxnService::find_refusal(const txn::Xid& xid) const {
+  const auto found = refusals_.find({xid.deadline_ms(), xid});
+  return found == refusals_.end() ? nullptr : found->second.error;
 }
 
 bool TxnService::is_new_vote(const txn::Vote& vote) {
@@ -159,13 +205,11 @@ bool TxnService::is_new_vote(const txn::Vote& vote) {
 
   const txn::Transaction* const transaction = table_.find(vote.xid);
   if (transaction == nullptr) return true;
-  if (transaction->state == txn::State::open) return !transaction->includes(vote.preparation);
+  if (transaction->state == txn::State::open)
+    return !transaction->includes(vote.preparation) || is_awaited(vote);
 
-  // After the commit request, only the votes of shared branches count.
-  const auto is_awaited = [&](const txn::OpenBranch& branch) {
-    return branch.awaits_vote() && branch.preparation.branch == vote.preparation.branch;
-  };
-  return std::ranges::any_of(transaction->branches, is_awaited) && !VOW_INJECTED_BUG(shared_vote_unchecked);
+  // After the commit request, only the votes of enlisted branches count.
+  return is_awaited(vote) && !VOW_INJECTED_BUG(shared_vote_unchecked);
 }
 
 void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
@@ -240,7 +284,7 @@ void TxnService::await_commit(const CommitRequest& commit, const txn::Response& 
   }
 }
 
-// A watcher sees a transaction as open while its shared branches prepare. But its commit request has been accepted,
+// A watcher sees a transaction as open while its enlisted branches prepare. But its commit request has been accepted,
 // and an initiator would take `open` for a rejection, and request a rollback. `pending` makes it repeat the request.
 txn::Response TxnService::response_after_wait(const txn::Xid& xid) {
   const txn::Response response = peek_outcome(xid);
@@ -409,6 +453,9 @@ void TxnService::tick() {
   std::erase_if(closed_at_ms_, [this](const auto& closed) {
     return leader_.monotonic_ms() >= closed.second + max_session_gap_ms;
   });
+
+  // From its deadline on, a transaction has no tombstone that an error could explain.
+  refusals_.erase(refusals_.begin(), refusals_.lower_bound({leader_.clock_ms(), txn::Xid()}));
 
   table_.tick(leader_.clock_ms());
   table_.sweep(leader_.clock_ms(), [this](const txn::OpenBranch& branch) {

@@ -57,6 +57,8 @@ class TxnService {
   // Returns true if a branch may still have to commit, given that another branch has committed.
   [[nodiscard]] bool awaits_commit(const txn::Xid& xid) const;
 
+  // Returns the error with which a branch of the transaction has refused, or null.
+  [[nodiscard]] std::shared_ptr<const txn::Refusal> find_refusal(const txn::Xid& xid) const;
   // Returns the labels of an unfinished or recently finished transaction, as far as this leader has received
   // them.
   [[nodiscard]] const Labels& labels(const txn::Xid& xid) const;
@@ -135,6 +137,9 @@ class TxnService {
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
   // Returns true if the vote would add a preparation.
   [[nodiscard]] bool is_new_vote(const txn::Vote& vote);
+  // Returns true if the vote is the first of an enlisted branch, in a transaction that can still commit.
+  [[nodiscard]] bool is_awaited(const txn::Vote& vote) const;
+  void save_refusal(const txn::Vote& vote);
   void save_details(const txn::Xid& xid, RequestDetails&& details);
   void charge_or_drop_labels(const txn::Xid& xid, RequestDetails& details);
   void propose(txn::Decide decide);
@@ -157,6 +162,11 @@ class TxnService {
   CommitAdmission admission_{leader_};
   // Kept until the rollback finishes or the decision is applied; if is_retained(), until the commit finishes.
   std::unordered_map<txn::Xid, RequestDetails> details_;
+  struct SavedRefusal {
+    std::shared_ptr<const txn::Refusal> error;
+    Charge charge;
+  };
+  std::map<std::pair<std::uint64_t, txn::Xid>, SavedRefusal> refusals_;  // by deadline
   Counters counters_;
   DurationHistogram decision_latency_;
   // The session in the xids that begin() creates.

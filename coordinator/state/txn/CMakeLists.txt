@@ -8,6 +8,7 @@ vow_library(txn
     commit_and_rollback.cc
     epochs.cc
     forced_outcomes.cc
+    late_votes.cc
     open_transactions.cc
     resolve.cc
   DEPENDS types)

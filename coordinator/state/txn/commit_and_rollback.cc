@@ -15,7 +15,7 @@ using BranchState = OpenBranch::BranchState;
 bool matches_preparation(const OpenBranch& branch, const Preparation& listed) {
   if (branch.preparation.branch != listed.branch) return false;
   if (branch.enlistment != 0 && listed.nonce.is_zero()) return true;
-  return branch.preparation.nonce == listed.nonce && !branch.awaits_vote();
+  return branch.preparation.nonce == listed.nonce && (branch.votes_late || !branch.awaits_vote());
 }
 
 // Checks that every listed preparation exists and that every branch with work is listed.
@@ -66,7 +66,8 @@ Response OpenTransactions::commit(const Xid& xid, const std::vector<Preparation>
 
   // Check that the request lists exactly the branches that have work. Committing any other set would lose a
   // part of the transaction, or include work that the initiator does not know.
-  const Reason mismatch = compare_branches(*transaction, listed);
+  Reason mismatch = compare_branches(*transaction, listed);
+  if (mismatch == Reason::none) mismatch = compare_late_votes(*transaction, listed);
   if (transaction->state == State::preparing) {
     // An earlier commit has fixed the set of branches. Either list may be the intended one, so a
     // request that differs changes nothing.
@@ -76,7 +77,10 @@ Response OpenTransactions::commit(const Xid& xid, const std::vector<Preparation>
   if (mismatch != Reason::none) return abort(xid, *transaction, mismatch);
   if (exceeds_resource_limit(*transaction)) return {Verdict::overloaded, Reason::too_many_resources};
 
-  // Propose the decision, unless shared branches must prepare first. In that case the last vote proposes it.
+  withdraw_unlisted(*transaction, listed);
+  if (has_lost_late_vote(*transaction)) return abort(xid, *transaction, Reason::vote_missing);
+
+  // Propose the decision, unless enlisted branches must prepare first. In that case the last vote proposes it.
   transaction->involves_saga = involves_saga;
   if (transaction->awaits_votes()) {
     prepare(xid, *transaction);
@@ -115,7 +119,7 @@ void OpenTransactions::prepare(const Xid& xid, Transaction& transaction) {
   for (OpenBranch& branch : transaction.branches) {
     if (branch.state != BranchState::enlisted) continue;
     branch.state = BranchState::preparing;
-    instruct(Action::prepare, xid, branch);
+    if (!branch.votes_late) instruct(Action::prepare, xid, branch);
   }
 }
 
@@ -211,6 +215,11 @@ Response OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reaso
                 reason == Reason::preparation_mismatch || VOW_INJECTED_BUG(aborts_deciding_by_deadline) ||
                 VOW_INJECTED_BUG(aborts_deciding_by_rollback),
             "cannot abort {} in state {}", to_string(xid), name(transaction.state));
+
+  // A longer timeout is no remedy for a process that is frozen once it has responded.
+  const bool lacks_late_vote = transaction.state == State::preparing &&
+                               std::ranges::any_of(transaction.branches, &OpenBranch::awaits_late_vote);
+  if (reason == Reason::deadline_exceeded && lacks_late_vote) reason = Reason::vote_missing;
 
   // Send a rollback to each branch that has work. Nothing is replicated: without a decision, a later leader
   // presumes the abort.
@@ -363,7 +372,11 @@ void OpenTransactions::instruct(Action action, const Xid& xid, const OpenBranch&
 void OpenTransactions::report_outcome(const Xid& xid, const Transaction& transaction,
                                       const Response& response,
                                       std::optional<std::vector<OpenBranch>> finished) {
+  // The history has no state for a withdrawn branch, which was never a part of the outcome.
   const bool is_finished = finished.has_value();
+  if (is_finished)
+    std::erase_if(*finished, [](const OpenBranch& branch) { return branch.state == BranchState::withdrawn; });
+
   output_.outcome_events.push_back({xid, response, is_finished,
                                     std::move(finished).value_or(std::vector<OpenBranch>()),
                                     transaction.decided});
@@ -405,8 +418,21 @@ bool Transaction::awaits_votes() const {
 }
 
 bool Transaction::includes(const Preparation& preparation) const {
-  return std::any_of(branches.begin(), branches.end(),
-                     [&](const OpenBranch& branch) { return branch.preparation == preparation; });
+  return std::ranges::any_of(branches, [&](const OpenBranch& branch) {
+    return branch.preparation == preparation && branch.state != BranchState::withdrawn;
+  });
+}
+
+OpenBranch* Transaction::find(const Preparation& preparation) {
+  const auto found = std::ranges::find(branches, preparation, &OpenBranch::preparation);
+  return found == branches.end() ? nullptr : &*found;
+}
+
+OpenBranch* Transaction::find_owner(const BranchName& name) {
+  const auto found = std::ranges::find_if(branches, [&](const OpenBranch& branch) {
+    return branch.preparation.branch == name && (!branch.votes_late || branch.state == BranchState::prepared);
+  });
+  return found == branches.end() ? nullptr : &*found;
 }
 
 wire::TransactionState shown_state(State state) {

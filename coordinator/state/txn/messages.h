@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -11,7 +12,15 @@
 
 namespace vow::txn {
 
-enum class VoteKind : std::uint8_t { prepared = 1, read_only = 2, refused = 3 };
+enum class VoteKind : std::uint8_t { prepared = 1, read_only = 2, refused = 3, withdrawn = 4 };
+
+// The error that has kept a branch from preparing. The text comes from a participant, and is not trusted.
+struct Refusal {
+  std::string code;
+  std::string message;
+  std::string remedy;
+  bool retryable = false;
+};
 
 struct Vote {
   Xid xid;
@@ -22,15 +31,20 @@ struct Vote {
   std::uint64_t enlistment = 0;  // the enlistment number, if the branch is shared
   bool is_stateless = false;     // the voter leaves phase two to other processes
   std::int64_t table_id = 0;     // identifies the database of such a voter, unless it is 0
+  std::shared_ptr<const Refusal> error{};
 };
 
-// A branch that several calls share. It votes when it receives a prepare command.
+// A branch that has not voted yet. It has either an enlistment number or a nonce:
+//
+// - With the number, several calls share the branch. It votes when it receives a prepare command.
+// - With the nonce, the branch *votes late*: its service responds to the caller first, and then votes by itself.
 struct Enlistment {
   Xid xid;
   BranchName branch;
   std::string resource;
   SessionNumber session;
   std::uint64_t enlistment = 0;  // chosen by the instance that holds the branch; differs for each attempt
+  Nonce nonce{};
 };
 
 // The action of a command to a participant. Saga steps are delivered in the same way as phase two.

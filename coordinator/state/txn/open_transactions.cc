@@ -30,15 +30,10 @@ BranchState state_for_vote(VoteKind vote_kind) {
       return BranchState::read_only;
     case VoteKind::refused:
       return BranchState::refused;
+    case VoteKind::withdrawn:
+      return BranchState::withdrawn;
   }
   return BranchState::refused;
-}
-
-OpenBranch* find_branch(Transaction& transaction, const BranchName& name) {
-  for (OpenBranch& branch : transaction.branches) {
-    if (branch.preparation.branch == name) return &branch;
-  }
-  return nullptr;
 }
 
 // Returns the counter of a session or principal for transactions in this state.
@@ -72,12 +67,17 @@ Response OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
     return {Verdict::rolled_back, Reason::deadline_exceeded};
   }
 
-  // Handle a branch that has enlisted or voted before.
+  // Handle a branch that has enlisted its nonce. Any other has nothing to withdraw.
   Transaction* transaction = table_.find(vote.xid);
+  OpenBranch* const same = transaction != nullptr ? transaction->find(vote.preparation) : nullptr;
+  if (same != nullptr && same->votes_late) return update_late_vote(vote, *transaction, *same, now_ms);
+  if (vote.vote_kind == VoteKind::withdrawn) return {Verdict::accepted};
+
+  // Handle a branch that is shared, or has voted before.
   if (transaction != nullptr) {
-    if (OpenBranch* branch = find_branch(*transaction, vote.preparation.branch)) {
-      return update_vote(vote, *transaction, *branch, now_ms);
-    }
+    if (OpenBranch* const owner = transaction->find_owner(vote.preparation.branch))
+      return update_vote(vote, *transaction, *owner, now_ms);
+
     // Roll back only this branch. The commit request has fixed the set of branches without it, so the others
     // may still commit.
     if (transaction->state == State::preparing) return {Verdict::rolled_back, Reason::voted_after_commit};
@@ -92,14 +92,20 @@ Response OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
 
   // Add the branch, and open the transaction if this is its first vote. A shared branch must enlist first.
   if (vote.enlistment != 0) return {Verdict::invalid, Reason::not_enlisted};
-  if (const auto rejection = this->check_admission(vote.resource)) return *rejection;
-  if (transaction == nullptr) {
-    if (const auto rejection = this->check_admission(vote.xid, now_ms)) return *rejection;
-    transaction = &add(vote.xid, State::open);
-  }
-  if (const auto rejection = admit_branch(vote.xid, *transaction)) return *rejection;
+  if (const auto rejection = admit_new_branch(vote.xid, vote.resource, transaction, now_ms))
+    return *rejection;
   add_vote(vote, *transaction);
   return {Verdict::accepted};
+}
+
+std::optional<Response> OpenTransactions::admit_new_branch(const Xid& xid, const std::string& resource,
+                                                           Transaction*& transaction, std::uint64_t now_ms) {
+  if (const auto rejection = this->check_admission(resource)) return rejection;
+  if (transaction == nullptr) {
+    if (const auto rejection = this->check_admission(xid, now_ms)) return rejection;
+    transaction = &add(xid, State::open);
+  }
+  return admit_branch(xid, *transaction);
 }
 
 void OpenTransactions::add_vote(const Vote& vote, Transaction& transaction) const {
@@ -144,6 +150,8 @@ Response OpenTransactions::update_vote(const Vote& vote, Transaction& transactio
 }
 
 Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t now_ms) {
+  if (!enlistment.nonce.is_zero()) return enlist_late_vote(enlistment, now_ms);
+
   Transaction* transaction = table_.find(enlistment.xid);
   if (const auto known = known_response(enlistment.xid, std::nullopt)) {
     // Once a decision is proposed, only an enlistment that it includes is accepted.
@@ -164,7 +172,7 @@ Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t no
 
   // As for a vote, a duplicate has no effect, and no branch can join once the set is fixed.
   if (transaction != nullptr) {
-    if (const OpenBranch* branch = find_branch(*transaction, enlistment.branch)) {
+    if (const OpenBranch* branch = transaction->find_owner(enlistment.branch)) {
       if (branch->enlistment == enlistment.enlistment) return {Verdict::accepted};
       return abort(enlistment.xid, *transaction, Reason::enlistment_mismatch);
     }
@@ -172,12 +180,8 @@ Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t no
   }
 
   // Add the branch, and open the transaction if this is its first.
-  if (const auto rejection = this->check_admission(enlistment.resource)) return *rejection;
-  if (transaction == nullptr) {
-    if (const auto rejection = this->check_admission(enlistment.xid, now_ms)) return *rejection;
-    transaction = &add(enlistment.xid, State::open);
-  }
-  if (const auto rejection = admit_branch(enlistment.xid, *transaction)) return *rejection;
+  if (const auto rejection = admit_new_branch(enlistment.xid, enlistment.resource, transaction, now_ms))
+    return *rejection;
   transaction->branches.push_back({.preparation = {enlistment.branch, Nonce()},
                                    .resource = enlistment.resource,
                                    .session = enlistment.session,
@@ -373,9 +377,11 @@ void OpenTransactions::retire_session(std::uint32_t session) {
   retired_[session] = true;
   abort_watermarks_ms_.erase(session);
 
-  // Its open transactions hold locks, so they should not wait for the usual scan.
+  // Its open transactions hold locks, so they should not wait for the usual scan. So does a commit that waits for its
+  // vote.
   const auto counts = sessions_.find(session);
-  if (counts != sessions_.end() && counts->second.undecided > 0) urgent_pages_ = table_.page_count();
+  const bool has_transactions = counts != sessions_.end() && counts->second.undecided > 0;
+  if (has_transactions || count(State::preparing) > 0) urgent_pages_ = table_.page_count();
 }
 
 bool OpenTransactions::is_below_watermark(const Xid& xid) const {
@@ -413,8 +419,8 @@ void OpenTransactions::sweep(std::uint64_t now_ms, const IsReachable& is_reachab
     Transaction& transaction = *table_.find(xid);
     const bool is_undecided = transaction.state == State::open || transaction.state == State::preparing;
     if (is_undecided && !is_expired(xid, now_ms)) {
-      // Before its deadline, an undecided transaction is due only if its session is retired.
-      abort(xid, transaction, Reason::session_retired);
+      // Before its deadline, an undecided transaction is due only if the session of a party is retired.
+      abort(xid, transaction, is_retired(xid.session) ? Reason::session_retired : Reason::vote_missing);
     } else if (transaction.state == State::rolling_back) {
       // Stop waiting for confirmations. The deadline or the watermark now prevents a commit.
       const Response response{Verdict::rolled_back, transaction.reason, transaction.unfinished()};
@@ -452,8 +458,9 @@ bool OpenTransactions::needs_sweep(const Xid& xid, const Transaction& transactio
 
   switch (transaction.state) {
     case State::open:
-    case State::preparing:
       return is_expired(xid, now_ms) || is_retired(xid.session);
+    case State::preparing:
+      return is_expired(xid, now_ms) || is_retired(xid.session) || has_lost_late_vote(transaction);
     case State::rolled_back:
       return is_expired(xid, now_ms) || is_below_watermark(xid);
     case State::rolling_back:

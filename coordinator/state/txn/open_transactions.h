@@ -17,12 +17,14 @@
 //
 //    state         entered by         invariant
 //    open          vote(), enlist()   commit was not requested, and nothing is proposed
-//    preparing     commit()           the set of branches is fixed; only votes of shared branches are awaited
+//    preparing     commit()           the set of branches is fixed; only votes of enlisted branches are awaited
 //    deciding      commit(), vote()   exactly one Decide is proposed, with exactly the prepared branches;
 //                                     only its rejection by the state machine leads to rolling_back
 //    committing    decided()          the decision is applied; each branch is sent commit until it confirms
 //    rolling_back  abort()            no effective Decide was or will be proposed in this term
 //    rolled_back   confirm()          as rolling_back, and no branch is left to roll back
+//
+// A branch that votes late (late_votes.cc) is enlisted too, but gets no command until it has voted.
 //
 // Transactions in rolling_back and rolled_back are abort *tombstones*. They are kept until the last
 // confirmation and until is_expired() would reject a commit anyway, and are never evicted. If no process is
@@ -122,18 +124,20 @@ class EventTime {
 
 struct OpenBranch {
   enum class BranchState : std::uint8_t {
-    enlisted,   // shared by several calls; has not voted yet
-    preparing,  // enlisted, and was sent a prepare command
+    enlisted,   // shared by several calls, or votes late; has not voted yet
+    preparing,  // enlisted, and the commit waits for its vote
     prepared,
     read_only,
     refused,
-    finished,  // has confirmed its commit or rollback
+    finished,   // has confirmed its commit or rollback
+    withdrawn,  // was to vote late, but the commit lists another copy of its request
   };
   Preparation preparation;
   std::string resource;
   SessionNumber session;
   std::uint64_t enlistment = 0;
   BranchState state = BranchState::prepared;
+  bool votes_late = false;        // was enlisted with its nonce
   bool has_pending_name = false;  // the transaction's decision would add the resource's name
   bool is_indexed = false;        // `index_handle` is valid
   EventTime voted{};
@@ -143,12 +147,16 @@ struct OpenBranch {
   [[nodiscard]] bool awaits_vote() const {
     return state == BranchState::enlisted || state == BranchState::preparing;
   }
-  // Returns whether the branch has work that must be committed or rolled back.
-  [[nodiscard]] bool has_work() const { return awaits_vote() || state == BranchState::prepared; }
+  [[nodiscard]] bool awaits_late_vote() const { return awaits_vote() && votes_late; }
+  // Returns whether the branch has work that a command must commit or roll back. A late vote needs no command, because
+  // its response tells the service to roll back.
+  [[nodiscard]] bool has_work() const {
+    return state == BranchState::prepared || (awaits_vote() && !votes_late);
+  }
   // Returns whether the branch is shared, and no process is left that could prepare it.
   template <class IsReachable>
   [[nodiscard]] bool is_lost(const IsReachable& is_reachable) const {
-    return awaits_vote() && !is_reachable(*this);
+    return awaits_vote() && !votes_late && !is_reachable(*this);
   }
 };
 
@@ -181,6 +189,10 @@ struct Transaction {
   [[nodiscard]] std::uint32_t unfinished() const;
   [[nodiscard]] bool includes(const Preparation& preparation) const;
   [[nodiscard]] bool awaits_votes() const;
+  // Return the branch with this preparation or name, or null. Copies of a request can enlist one name with several
+  // nonces, so a branch that votes late owns its name only once it is prepared.
+  [[nodiscard]] OpenBranch* find(const Preparation& preparation);
+  [[nodiscard]] OpenBranch* find_owner(const BranchName& name);
 };
 
 class OpenTransactions {
@@ -216,7 +228,7 @@ class OpenTransactions {
   // sweep() scans part of the table on each call for cases that tick() misses: distant deadlines, tombstones
   // covered by an abort watermark, and rollbacks long past their deadline that no process can execute. A
   // process that returns with such a branch queries the outcome, which then needs no tombstone. sweep() also
-  // aborts a transaction that has lost a shared branch.
+  // aborts a transaction that has lost a shared branch, or whose commit waits for the late vote of a retired session.
   using IsReachable = std::function<bool(const OpenBranch&)>;
   void sweep(std::uint64_t now_ms, const IsReachable& is_reachable);
   // Records that all sessions of this term up to `last` have been opened.
@@ -327,6 +339,23 @@ class OpenTransactions {
   Response add_tombstone(const Xid& xid, Reason reason, std::uint64_t now_ms);
   Response update_vote(const Vote& vote, Transaction& transaction, OpenBranch& branch, std::uint64_t now_ms);
   void add_vote(const Vote& vote, Transaction& transaction) const;
+  // Returns a rejection if the branch exceeds a limit. Otherwise the caller must add it to `transaction`, which is
+  // opened if it is null.
+  [[nodiscard]] std::optional<Response> admit_new_branch(const Xid& xid, const std::string& resource,
+                                                         Transaction*& transaction, std::uint64_t now_ms);
+
+  // Late votes (late_votes.cc).
+  Response enlist_late_vote(const Enlistment& enlistment, std::uint64_t now_ms);
+  Response update_late_vote(const Vote& vote, Transaction& transaction, OpenBranch& branch,
+                            std::uint64_t now_ms);
+  void remove_late_vote(const Vote& vote, Transaction& transaction);
+  // Returns the reason why the branches that vote late prevent a commit of `listed`, or `none`.
+  [[nodiscard]] static Reason compare_late_votes(const Transaction& transaction,
+                                                 const std::vector<Preparation>& listed);
+  static void withdraw_unlisted(Transaction& transaction, const std::vector<Preparation>& listed);
+  // Returns whether the commit waits for a vote of a process that has died.
+  [[nodiscard]] bool has_lost_late_vote(const Transaction& transaction) const;
+
   Response abort(const Xid& xid, Transaction& transaction, Reason reason);
   Response decide(const Xid& xid, Transaction& transaction, std::uint64_t now_ms);
   void prepare(const Xid& xid, Transaction& transaction);

@@ -337,7 +337,7 @@ std::shared_ptr<HeldBranch> CommandDispatcher::prepare_idle_shared(const wire::C
   vote.enlistment = static_cast<std::int64_t>(branch.enlistment);
   vote.nonce = static_cast<std::int64_t>(branch.id.nonce);
 
-  // Prepare the branch. A failure is only logged, because the caller reports it as a refusal.
+  // Prepare the branch. After a failure, the vote stays a refusal, and passes the error on.
   std::shared_ptr<HeldBranch> held;
   try {
     runtime_.before(step::prepare, command.resource);
@@ -352,6 +352,7 @@ std::shared_ptr<HeldBranch> CommandDispatcher::prepare_idle_shared(const wire::C
   } catch (const std::exception& cause) {
     runtime_.log(log_level::warning, fmt::format("{} on {} cannot be prepared: {}", command.xid,
                                                  command.resource, without_retry_advice(cause)));
+    vote.__set_error(to_refusal(std::current_exception()));
     branch.work->notify_completion(false);
   }
 

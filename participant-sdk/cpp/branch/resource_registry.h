@@ -40,11 +40,12 @@ class ResourceRegistry {
       for (const CoordinatorSession& session : clusters.sessions()) pools.try_emplace(&session, workers, db);
     }
     const Instant added_at = std::chrono::steady_clock::now();
-    std::uint32_t pins = 0;                      // guarded by the client mutex
-    bool is_removing = false;                    // guarded by the client mutex
-    std::vector<std::string> steps;              // same guard; saga steps, such as "hotels/book"
-    std::optional<std::string> outbox_conflict;  // same guard; absent unless this process runs a relay
-    std::stop_source removal;                    // signaled when is_removing is set
+    std::uint32_t pins = 0;                       // guarded by the client mutex
+    bool is_removing = false;                     // guarded by the client mutex
+    std::vector<std::string> steps;               // same guard; saga steps, such as "hotels/book"
+    std::optional<std::string> outbox_conflict;   // same guard; absent unless this process runs a relay
+    std::atomic<bool> has_accepted_vote = false;  // the latest vote of a called service was accepted
+    std::stop_source removal;                     // signaled when is_removing is set
     std::map<const CoordinatorSession*, Pools> pools;
     std::thread recovery;
   };

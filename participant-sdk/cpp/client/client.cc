@@ -136,6 +136,7 @@ client::~client() {
     core_->sagas().finish();
     core_->runs().finish();
     core_->serves().finish();  // after the runs, which may wait for calls to this process
+    core_->late_votes().finish();
     core_->tasks().finish();
   } else {
     (void)new (std::nothrow) std::shared_ptr<sdk::ClientCore>(std::move(core_));
@@ -213,6 +214,7 @@ sdk::Context require_context(std::string_view name, const headers& request) {
 // Runs the handler of a served request, and votes for its branches.
 sdk::DedupCache::Response run_handler(const std::shared_ptr<sdk::CalledService>& participant,
                                       std::string_view name, const std::function<std::string(tx&)>& body) {
+  sdk::DedupCache::Response response;
   try {
     tx txn(participant);
     const auto scope = participant->trace().activate();
@@ -221,13 +223,16 @@ sdk::DedupCache::Response run_handler(const std::shared_ptr<sdk::CalledService>&
       const sdk::WorkScope work = participant->enter_work();
       output = body(txn);
     }
-    return {participant->vote(), std::move(output)};
+    response = {participant->vote(), std::move(output)};
   } catch (const already_prepared& cause) {
     participant->rollback();
     throw sdk::served_elsewhere(participant->xid(), name, cause.info().message);
   } catch (...) {
     std::rethrow_exception(participant->fail_request(std::current_exception()));
   }
+
+  sdk::CalledService::start_late_vote(participant);
+  return response;
 }
 
 // Runs a request of a native transaction, or replays its response.

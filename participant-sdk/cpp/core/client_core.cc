@@ -17,6 +17,7 @@ ClientCore::ClientCore(client_options config, SessionKind kind, RunSagaStep run_
 ClientCore::~ClientCore() {
   // Stop the users of the sessions first: they may still send requests.
   sagas_.finish();
+  late_votes_.finish();
   tasks_.finish();
   deadlocks_.stop();
   leases_.finish();

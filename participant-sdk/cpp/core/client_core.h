@@ -33,6 +33,10 @@ class ClientCore final : public Runtime, private ProbeTarget {
   // tasks().
   [[nodiscard]] ThreadPool& runs() { return runs_; }
   [[nodiscard]] ThreadPool& serves() { return serves_; }
+  // The pool for the prepares that follow their responses. It has a thread for each pending vote.
+  [[nodiscard]] ThreadPool& late_votes() { return late_votes_; }
+  [[nodiscard]] std::atomic<std::uint32_t>& pending_votes() { return pending_votes_; }
+  static constexpr std::uint32_t max_pending_votes = 8;
   [[nodiscard]] bool is_dead() const override { return Runtime::is_dead(); }
 
   // Registers the resource and starts its recovery thread.
@@ -73,6 +77,8 @@ class ClientCore final : public Runtime, private ProbeTarget {
   ThreadPool helpers_{64};
   ThreadPool runs_{options().run_pool.workers};
   ThreadPool serves_{options().serve_pool.workers};
+  std::atomic<std::uint32_t> pending_votes_ = 0;
+  ThreadPool late_votes_{max_pending_votes};
   ThreadPool tasks_{options().workers};  // Last, because its tasks use all other members.
 };
 

@@ -56,12 +56,24 @@ error::details verdict_details(const wire::TransactionResponse& response, const 
   if (!limit.empty()) cause += fmt::format(" (the coordinator's {})", limit);
   if (response.__isset.message) cause += " (" + response.message + ")";
 
+  // A branch that has refused supplies its own error.
+  if (is_known && reason == Reason::vote_refused && response.__isset.message) {
+    return {.code = response.code,
+            .message = fmt::format("'{}' was not committed: {}", name, cause),
+            .remedy = response.remedy,
+            .xid = xid,
+            .retryable = response.retryable,
+            .outcome = result};
+  }
+
   if (is_known) {
     // Consult both: an older coordinator omits the flag, and a newer one may have reasons that the table lacks.
     const bool is_retryable = response.retryable || txn::verdict_error(verdict, reason).retryable;
     return {.code = code,
             .message = fmt::format("'{}' was not committed: {}", name, cause),
-            .remedy = fmt::format("see `vow explain {}`", code),
+            .remedy = reason == Reason::vote_missing && !response.remedy.empty()
+                          ? response.remedy
+                          : fmt::format("see `vow explain {}`", code),
             .xid = xid,
             .retryable = is_retryable,
             .outcome = result};
@@ -126,6 +138,24 @@ void throw_row_error(const std::string& xid, const std::string& resource, const 
 bool is_denial(const wire::Error* error) {
   return error != nullptr &&
          (error->code == wire::ErrorCode::unauthenticated || error->code == wire::ErrorCode::forbidden);
+}
+
+wire::Refusal to_refusal(const std::exception_ptr& cause) {
+  wire::Refusal refusal;
+  refusal.code = codes::vote_refused;
+  try {
+    std::rethrow_exception(cause);
+  } catch (const error& failure) {
+    refusal.code = failure.code();
+    refusal.message = failure.info().message;
+    refusal.remedy = failure.remedy();
+    refusal.retryable = failure.retryable() || failure.outcome() == outcome::unknown;
+  } catch (const std::exception& failure) {
+    refusal.message = failure.what();
+  } catch (...) {
+    refusal.message = "unknown exception (not a std::exception)";
+  }
+  return refusal;
 }
 
 rolled_back rollback_error(const wire::TransactionResponse& response, const std::string& xid,

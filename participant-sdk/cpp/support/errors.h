@@ -5,6 +5,7 @@
 // what() only when it throws a retryable error of a rolled-back transaction to the initiator.
 #pragma once
 
+#include <exception>
 #include <string>
 
 #include "participant-sdk/cpp/support/error_catalog.h"
@@ -15,6 +16,7 @@
 
 namespace vow::wire {
 class Error;
+class Refusal;
 class TransactionResponse;
 }  // namespace vow::wire
 
@@ -27,6 +29,8 @@ namespace vow::sdk {
 // Returns true if the error is `unauthenticated` or `forbidden`. `error` may be null.
 [[nodiscard]] bool is_denial(const wire::Error* error);
 
+// Returns the error that a refused vote passes on to the initiator.
+[[nodiscard]] wire::Refusal to_refusal(const std::exception_ptr& cause);
 // Returns the error for a rejected request whose transaction is definitely rolled back.
 [[nodiscard]] rolled_back rollback_error(const wire::TransactionResponse& response, const std::string& xid,
                                          const std::string& name);

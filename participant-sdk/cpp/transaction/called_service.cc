@@ -27,6 +27,10 @@ CalledService::CalledService(ClientCore& core, std::string name, const run_optio
   if (context_.is_registered && involves_sharing)
     throw registered_share(context_.xid, fmt::format("'{}'", context_.name));
 
+  // A caller without a mode would retry every refusal. A probe must see each step on the request's thread.
+  may_vote_late_ =
+      terms.mode && options.share.value_or(true) && !context_.is_registered && core.probe() == nullptr;
+
   // Convert the xid's deadline from the leader's clock to the local one.
   const auto connection = connect_to_cluster(joined.cluster_id);
   const Instant now = context_.now();
@@ -83,16 +87,16 @@ headers CalledService::vote() {
 
   end_shared_calls(/*keep=*/true);
   if (branches_.may_prepare()) context_.await_session();
-  const std::vector<Enlisted*> prepared = prepare();
-  callbacks_.defer_to(branches_);
 
   // The response lists the branches of called services, the prepared branches and the shared ones.
-  state_ = State::in_doubt;
   std::vector<preparation> listed = calls_.remote_branches();
-  for (const Enlisted* enlisted : prepared) {
-    listed.push_back(enlisted->id);
-    vote_for(*enlisted);
+  if (late_votes_.reserve(branches_.all())) {
+    for (const Enlisted& enlisted : branches_.all()) {
+      if (enlisted.mode == access_mode::read_write) listed.push_back(enlisted.id);
+    }
+    return hand_over(std::move(listed));
   }
+  for (const Enlisted* enlisted : prepare_and_vote()) listed.push_back(enlisted->id);
 
   // Release the shared branches to later calls only now, so that a failure above rolls them back.
   headers response = hand_over(std::move(listed));
@@ -102,11 +106,44 @@ headers CalledService::vote() {
   return response;
 }
 
+std::vector<Enlisted*> CalledService::prepare_and_vote() {
+  std::vector<Enlisted*> prepared = prepare();
+  callbacks_.defer_to(branches_);
+
+  state_ = State::in_doubt;
+  for (const Enlisted* enlisted : prepared) vote_for(*enlisted);
+  return prepared;
+}
+
+void CalledService::start_late_vote(const std::shared_ptr<CalledService>& service) {
+  if (!service->late_votes_.is_pending()) return;
+
+  // Without a thread, the vote precedes the response after all.
+  const auto task = [service] { service->vote_late(); };
+  if (capture_exception([&] { service->context_.core.late_votes().post(task); })) task();
+}
+
+void CalledService::vote_late() noexcept {
+  try {
+    prepare_and_vote();
+    leave_in_doubt();
+    context_.span.finish("prepared");
+  } catch (...) {
+    const std::exception_ptr cause = rollback_after(std::current_exception());
+    if (!is_rolled_back_by_leader_) late_votes_.refuse(cause);
+  }
+  late_votes_.release();
+}
+
 void CalledService::vote_for(const Enlisted& prepared) {
   const LeaderResponse response = requests_.vote(prepared);
   const bool may_count = !has_verdict(response, wire::Verdict::rolled_back);
   if (context_.is_registered && may_count) must_refuse_ = true;
-  if (has_verdict(response, wire::Verdict::accepted)) return;
+  is_rolled_back_by_leader_ = !may_count;
+
+  const bool is_accepted = has_verdict(response, wire::Verdict::accepted);
+  if (const auto pin = context_.core.resources().pin(prepared.resource)) pin->has_accepted_vote = is_accepted;
+  if (is_accepted) return;
 
   end_branches_after_vote(prepared, response);
   if (response) throw_verdict(*response, context_.xid, context_.name);
@@ -123,7 +160,13 @@ bool CalledService::shares_branch(const Gate::Lock& lock, const std::string& res
 }
 
 branch& CalledService::open_branch(const BranchPlan& plan, const BeginBranch& begin) {
-  if (!plan.is_shared) return Transaction::open_branch(plan, begin);
+  if (!plan.is_shared) {
+    return Transaction::open_branch(plan, [&](const preparation& id) {
+      std::unique_ptr<branch> work = begin(id);
+      if (may_vote_late_ && work->can_prepare_late()) late_votes_.enlist(plan.resource, id);
+      return work;
+    });
+  }
 
   context_.await_session();
   std::unique_ptr<SharedBranch> taken = take_shared(plan, begin);
@@ -194,7 +237,8 @@ Uses CalledService::list_uses() {
     if (enlisted.id.is_barrier()) continue;  // Its writes are visible to later calls.
 
     Use use;
-    if (enlisted.held) use.kind = Use::Kind::written;
+    const bool is_pending = late_votes_.is_pending() && enlisted.mode == access_mode::read_write;
+    if (enlisted.held || is_pending) use.kind = Use::Kind::written;
     if (enlisted.shared) use.kind = Use::Kind::shared;
     if (enlisted.shared && context_.options.arrival) {
       use.holder =
@@ -255,6 +299,7 @@ void CalledService::fail_with_status(service::http_error& response) {
   if (branches_.is_transient(response) || !may_continue_after(response.status())) return;
 
   end_shared_calls(/*keep=*/false);
+  late_votes_.withdraw();
   response.set_headers(hand_over(/*listed=*/{}));
 }
 

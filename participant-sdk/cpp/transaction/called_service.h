@@ -1,8 +1,8 @@
 // The role of a process that serves a request in its caller's transaction.
 //
 // The caller may request the commit as soon as it has the response, and the coordinator then needs a vote for each
-// branch that the response lists. So a service prepares its branches, and waits until each vote is accepted, before it
-// responds. It never learns the outcome here: the coordinator's command finishes the branches later.
+// branch that the response lists. So a service either waits until each vote is accepted before it responds, or has
+// announced the votes by then (parts/late_votes.h). It never learns the outcome here: the coordinator's command finishes the branches later.
 //
 // In the call mode `shared`, a branch stays unprepared for later calls instead; see branch/shared_branches.h.
 // docs/internals/participant-protocol.md specifies both, and the response to a failure.
@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "participant-sdk/cpp/transaction/parts/late_votes.h"
 #include "participant-sdk/cpp/transaction/transaction.h"
 
 #include "vow/service.h"
@@ -29,8 +30,10 @@ class CalledService final : public Transaction {
 
   // Records the path of the request in a registered transaction. Throws if it is a duplicate.
   void claim_path();
-  // Prepares the branches and votes for them. Returns the headers of the response.
+  // Prepares the branches and votes for them, unless that can follow the response. Returns the headers of the response.
   [[nodiscard]] headers vote();
+  // Starts the work that vote() has left, if any. The request's thread must not use the transaction afterwards.
+  static void start_late_vote(const std::shared_ptr<CalledService>& service);
   // Same as rollback_after(), but lets the caller continue after an expected error, and prefers an error that the
   // handler has caught to the handler's own.
   [[nodiscard]] std::exception_ptr fail_request(std::exception_ptr thrown);
@@ -44,6 +47,9 @@ class CalledService final : public Transaction {
 
   // Sets the session, and returns its connection. Throws if the cluster is unconfigured or unavailable.
   [[nodiscard]] std::shared_ptr<Connection> connect_to_cluster(std::uint32_t cluster_id);
+  // Returns the branches that have voted.
+  std::vector<Enlisted*> prepare_and_vote();
+  void vote_late() noexcept;
   // Unless the vote is accepted, ends the transaction and throws.
   void vote_for(const Enlisted& prepared);
   void refuse();
@@ -75,6 +81,9 @@ class CalledService final : public Transaction {
   [[nodiscard]] static Sharing choose_sharing(std::optional<call_mode> mode, std::optional<bool> share);
 
   const Sharing sharing_;
+  bool may_vote_late_ = false;
+  bool is_rolled_back_by_leader_ = false;  // the verdict of a vote
+  LateVotes late_votes_{context_};
   // Set once a failure must roll back the whole of a registered transaction: the request has made a call or may have
   // voted, or it is a duplicate.
   std::atomic<bool> must_refuse_{false};

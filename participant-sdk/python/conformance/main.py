@@ -5,6 +5,7 @@ import json
 import logging
 import os
 import secrets
+import signal
 import sys
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -326,6 +327,7 @@ def main() -> None:
     def dispatch(environ: Json, start_response: Callable[..., Any]) -> Iterable[bytes]:
         return routes.get(environ["PATH_INFO"], application)(environ, start_response)
 
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     Server(int(os.environ["BANK_PORT"]), dispatch).serve_forever()
 
 

@@ -30,6 +30,14 @@ interface Call {
   outside?: boolean;
 }
 
+interface Queryable {
+  query(sql: string): Promise<unknown>;
+}
+
+interface Connection extends Queryable {
+  release(): void;
+}
+
 /** Ends the work after a failed call that wrapFetch() returns as a response. */
 class CallFailed extends Error {}
 
@@ -49,7 +57,7 @@ const callSeata = vow.wrapFetch([], { seataHosts: ["127.0.0.1", "127.0.0.2", "12
 const connections: { query(sql: string): unknown }[] = [];
 const pool = openPool();
 
-function openPool(): { query(sql: string): Promise<unknown> } {
+function openPool(): Queryable & ({ connect(): Promise<Connection> } | { getConnection(): Promise<Connection> }) {
   const options = { responseTimeoutMs: Number(process.env.BANK_SOCKET_TIMEOUT_MS) };
 
   if (url.startsWith("mysql:")) {
@@ -166,6 +174,18 @@ app.post(["/serve", "/serve/unused", "/serve/unshared"], async (request, respons
   response.end(JSON.stringify(work.body));
 });
 
+app.post("/local", async (request, response) => {
+  const connection = await ("connect" in pool ? pool.connect() : pool.getConnection());
+  try {
+    for (const statement of ["begin", ...request.body.sql, "commit"]) {
+      await connection.query(statement);
+    }
+  } finally {
+    connection.release();
+  }
+  response.json({ outcome: "committed" });
+});
+
 app.post("/step", async (request, response) => {
   const { execute: statements, compensate, refuse } = request.body;
   await execute(statements);
@@ -177,4 +197,5 @@ app.post("/compensation", async (request, response) => {
   response.end();
 });
 
-app.listen(Number(port), "127.0.0.1");
+const server = app.listen(Number(port), "127.0.0.1");
+process.on("SIGTERM", () => server.close(() => process.exit()));

@@ -82,6 +82,16 @@ export class VowError extends Error {
   }
 }
 
+/** @internal Returns the error that a refused vote passes on to the initiator. */
+export function toRefusal(error: unknown): object {
+  if (!(error instanceof VowError)) {
+    return { code: "VOW-2103", message: describe(error) };
+  }
+
+  const { code, detail, remedy, retryable, outcome } = error;
+  return { code, message: detail, remedy, retryable: retryable || outcome === "unknown" };
+}
+
 /**
  * The transaction may have committed, so it must not run again. `waitForOutcome()` returns its outcome later.
  *

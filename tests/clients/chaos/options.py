@@ -94,6 +94,7 @@ def parse_options(arguments=None):
     add_list(parser, "--databases", {name: name for name in (*DATABASES, "patroni")}, default=DATABASES)
     parser.add_argument("--agents", action="store_true")
     parser.add_argument("--shared", action="store_true")
+    parser.add_argument("--previous", action="store_true")
     parser.add_argument("--partitions", action="store_true")
     parser.add_argument("--callers", type=int, default=6)
     parser.add_argument("--rate", type=float, default=math.inf)
@@ -122,6 +123,8 @@ def parse_options(arguments=None):
         parser.error("--agents needs the workload bank, and one of the databases postgres, mysql and patroni")
     if options.shared and options.workload != "languages":
         parser.error("--shared needs the workload languages")
+    if options.previous and (options.workload != "languages" or options.shared):
+        parser.error("--previous needs the workload languages, and excludes --shared")
     if options.partitions and options.workload not in PARTITIONED_WORKLOADS:
         parser.error(f"--partitions needs one of the workloads {', '.join(PARTITIONED_WORKLOADS)}")
     requested = options.faults

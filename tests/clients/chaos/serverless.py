@@ -15,7 +15,7 @@ class ServerlessProgram(Program):
         self._lock = threading.Lock()
 
         self.entry_port = self.network.proxy("caller", self.port)
-        self.url = f"http://127.0.0.1:{self.entry_port}/serve"
+        self.url = f"http://127.0.0.1:{self.entry_port}/serve/unshared"
         self.network.filter = self._on_data
 
     def _on_data(self, channel, connection, data, is_request):

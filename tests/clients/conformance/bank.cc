@@ -16,8 +16,8 @@
 #include <Poco/Net/HTTPServer.h>
 #include <Poco/Net/ServerSocket.h>
 #include <Poco/String.h>
+#include <Poco/ThreadPool.h>
 #include <Poco/URI.h>
-#include <unistd.h>
 
 #include "tests/clients/conformance/tracer.h"
 
@@ -530,6 +530,13 @@ class HandlerFactory final : public Poco::Net::HTTPRequestHandlerFactory {
 
 int main() {
   std::signal(SIGPIPE, SIG_IGN);
+
+  // All threads inherit this mask, so only sigwait() receives the signal.
+  sigset_t termination;
+  sigemptyset(&termination);
+  sigaddset(&termination, SIGTERM);
+  pthread_sigmask(SIG_BLOCK, &termination, nullptr);
+
   bank::Application application;
   try {
     application.bank = bank::open_bank(application.client);
@@ -543,5 +550,9 @@ int main() {
   Poco::Net::HTTPServer server(new bank::HandlerFactory(application), socket,
                                new Poco::Net::HTTPServerParams);
   server.start();
-  for (;;) ::pause();
+
+  int signal = 0;
+  sigwait(&termination, &signal);
+  server.stopAll(/*abortCurrent=*/true);
+  Poco::ThreadPool::defaultPool().joinAll();
 }

@@ -96,6 +96,7 @@ class Caller:
         self._cluster = bank.cluster
         self.xid = new_xid(bank.cluster, timeout_s)
         self.uses = {}  # the known uses other than reads, by resource
+        self.outcome = None
         self._mode = calls
         self._paths = itertools.count(1)
         self._branches = set()
@@ -120,12 +121,12 @@ class Caller:
             self._branches.update(tuple(element.split(".")[1:]) for element in listed.split(","))
 
     def commit(self):
-        """Returns the final verdict."""
+        """Returns the final verdict, and keeps the whole response in `outcome`."""
         preparations = [{"branch": branch, "nonce": int(nonce)} for branch, nonce in self._branches]
 
         def final_verdict():
-            verdict = post(self._cluster, f"/v1/transactions/{self.xid}/commit", preparations=preparations)["verdict"]
-            return verdict != "pending" and verdict
+            self.outcome = post(self._cluster, f"/v1/transactions/{self.xid}/commit", preparations=preparations)
+            return self.outcome["verdict"] != "pending" and self.outcome["verdict"]
 
         return wait_until("the transaction is decided", final_verdict)
 

@@ -93,14 +93,17 @@ class Database:
 
 
 class Program:
-    """One process of an SDK's program. Several may serve the same database. Traps work only if it `is_proxied`."""
+    """One process of an SDK's program. Several may serve the same database. Traps work only if it `is_proxied`.
 
-    def __init__(self, sandbox, sdk, cluster, database, environment=(), is_proxied=True):
+    Without the proxies, `route` may map the port of a server to the port to which its clients connect.
+    """
+
+    def __init__(self, sandbox, sdk, cluster, database, environment=(), is_proxied=True, route=None):
         self.sdk, self.database, self.name = sdk, database, database.name
         self.modes = sdk.modes(database.server.name)
         self.network = sandbox.enter_context(contextlib.closing(Network()))
         self._sandbox, self._cluster = sandbox, cluster
-        self._route = self.network.proxy if is_proxied else lambda channel, port: port
+        self._route = self.network.proxy if is_proxied else lambda channel, port: route(port) if route else port
 
         self.port = self.entry_port = free_port()
         self.url = f"http://127.0.0.1:{self._route('caller', self.port)}/serve"

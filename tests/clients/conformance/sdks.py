@@ -67,10 +67,19 @@ RELEASED_SDKS = (*SDKS, JAVA, TYPESCRIPT)
 
 # tools/dev/previous_release.sh builds these.
 PREVIOUS = ROOT / "build/previous"
+PREVIOUS_JAVA_BANK = PREVIOUS / "build/java/vow-conformance"
 PREVIOUS_COMMANDS = {
-    CPP: (PREVIOUS / "build/dev/tests/clients/conformance/conformance_bank",),
+    CPP: (os.environ.get("VOW_PREVIOUS_CPP_BANK", PREVIOUS / "build/dev/tests/clients/conformance/conformance_bank"),),
     PYTHON: ("env", f"PYTHONPATH={PREVIOUS}/participant-sdk/python/src", BUILD / "venv/bin/python",
              PREVIOUS / "participant-sdk/python/conformance/main.py"),
     GO: (PREVIOUS / "build/clients/conformance-go",),
+    JAVA: ("java", *JVM_FLAGS, "-cp", f"{PREVIOUS_JAVA_BANK}/*:{PREVIOUS_JAVA_BANK}/dependency/*", "vow.conformance.Bank"),
+    TYPESCRIPT: ("node", "--enable-source-maps", PREVIOUS / "participant-sdk/typescript/build/conformance/bank.js"),
 }
-PREVIOUS_SDKS = {sdk: replace(sdk, command=command) for sdk, command in PREVIOUS_COMMANDS.items()}
+
+
+def previous(sdk):
+    return replace(sdk, command=PREVIOUS_COMMANDS[sdk])
+
+
+PREVIOUS_SDKS = {sdk: previous(sdk) for sdk in SDKS}

@@ -22,6 +22,8 @@ MESSAGES = {
     "prepare": Message("database", rb"prepare transaction|xa prepare"),
     "commit_prepared": Message("database", rb"commit prepared|xa commit"),
     "rollback_prepared": Message("database", rb"rollback prepared|xa rollback"),
+    "begin": coordinator_call(b"begin", b"transactions"),
+    "enlist": coordinator_call(b"enlist", b"/enlistments"),
     "vote": coordinator_call(b"vote", b"/votes"),
     "commit": coordinator_call(b"commit", b"/commit"),
     "begin_registered": coordinator_call(b"begin_registered", b"registered"),

@@ -31,7 +31,10 @@ bool has_voted_branch(const services::Leader& leader, const txn::Vote& vote) {
   }
 
   const txn::Transaction* const transaction = leader.transactions().open().find(vote.xid);
-  return transaction != nullptr && transaction->includes(vote.preparation);
+  return transaction != nullptr &&
+         std::ranges::any_of(transaction->branches, [&](const txn::OpenBranch& branch) {
+           return branch.preparation == vote.preparation && !branch.awaits_vote();
+         });
 }
 
 // Returns true if the node must not accept the vote, because no process could finish its branch.
@@ -172,7 +175,10 @@ void Client::enlist(const txn::Enlistment& enlistment, ResponseHandler done) {
       to, timeouts_.request,
       [this, to, enlistment](NodeCoordinator& coordinator, const std::function<void(txn::Response)>& reply) {
         const txn::Response response = coordinator.transactions().enlist(enlistment);
-        checker_.check_enlist_response(to, enlistment.xid, response);
+        if (enlistment.nonce.is_zero())
+          checker_.check_enlist_response(to, enlistment.xid, response);
+        else
+          checker_.check_response(to, enlistment.xid, {{enlistment.branch, enlistment.nonce}}, response);
         reply(response);
       },
       std::move(done));

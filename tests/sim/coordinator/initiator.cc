@@ -193,7 +193,8 @@ void Initiator::all_calls_ended() {
   }
   for (const Call& call : current_.calls) {
     if (!call.reply.done && !call.abandoned) current_.wants_rollback = true;
-    if (call.reply.done && !call.reply.reads_only) current_.listed.push_back(call.reply.preparation);
+    const bool has_work = call.reply.done && !call.reply.reads_only && !call.reply.is_withdrawn;
+    if (has_work) current_.listed.push_back(call.reply.preparation);
   }
   if (!finishing_ && random_.chance(0.05)) current_.wants_rollback = true;
   if (!finishing_ && !current_.listed.empty() && random_.chance(behavior_.wrong_list)) {

@@ -137,6 +137,7 @@ void OutcomeChecker::record_decision(Index at, const txn::Decide& decide) {
   world_.trace.line("decided: {} at {}, with {} branches", brief(decide.xid), at.value(),
                     decide.branches.size());
   ++world_.counters.transactions_committed;
+  check_responses(decide.xid);
   if (const auto report = rolled_back_.find(decide.xid); report != rolled_back_.end()) {
     throw Violation(never_contradicted,
                     fmt::format("{} is decided, but {}", brief(decide.xid), report->second.source));
@@ -147,6 +148,23 @@ void OutcomeChecker::record_decision(Index at, const txn::Decide& decide) {
     throw Violation(never_contradicted,
                     fmt::format("{} is decided, but {}", brief(BranchKey{decide.xid, preparation}),
                                 report->second.source));
+  }
+}
+
+void OutcomeChecker::record_response(const txn::Xid& xid, const txn::BranchName& branch) {
+  responded_.emplace(xid, branch);
+  check_responses(xid);
+}
+
+void OutcomeChecker::check_responses(const txn::Xid& xid) const {
+  const DecisionRecord* const decided = decision(xid);
+  if (decided == nullptr) return;
+
+  const auto [first, last] = responded_.equal_range(xid);
+  for (auto it = first; it != last; ++it) {
+    if (std::ranges::count(decided->branches, it->second, &txn::Preparation::branch) > 0) continue;
+    throw Violation("a decision includes each branch that has responded",
+                    fmt::format("the decision on {} lacks {}", brief(xid), it->second.view()));
   }
 }
 

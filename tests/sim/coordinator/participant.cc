@@ -93,6 +93,7 @@ void Participant::work(const WorkRequest& request, std::function<void(WorkReply)
     branch_state.stage = Stage::enlisting;
     return enlist_with_retry(attempt);
   }
+  if (can_vote_late()) return maybe_enlist_nonce(attempt);
   after(random_.below(behavior_.work_time + 1), [this, attempt] { finish_work(attempt); });
 }
 
@@ -140,6 +141,7 @@ void Participant::finish_work(Attempt attempt) {
   Branch* branch_state = find(attempt);
   if (branch_state == nullptr) return;
   if (branch_state->epoch != database_.epoch()) return drop(attempt, false);
+  if (!branch_state->nonce.is_zero()) return finish_enlisted_work(attempt);
   if (branch_state->request.kind == Kind::writes) return prepare(attempt);
   branch_state->nonce = txn::Nonce(1 + random_.below(txn::max_nonce));
   branch_state->refusing = branch_state->request.kind == Kind::refuses;
@@ -186,7 +188,8 @@ void Participant::repeat_enlistments() {
 void Participant::prepare(Attempt attempt) {
   Branch& branch_state = *find(attempt);
   branch_state.stage = Stage::preparing;
-  branch_state.nonce = txn::Nonce(1 + random_.below(txn::max_nonce));
+  if (branch_state.nonce.is_zero() || branch_state.enlistment != 0)
+    branch_state.nonce = txn::Nonce(1 + random_.below(txn::max_nonce));
   const BranchKey key{branch_state.request.xid, {branch_state.request.branch, branch_state.nonce}};
   if (!faults_disabled_ && random_.chance(behavior_.get_stuck)) database_.set_stuck(key);
   world_.trace.line("{} prepares {}", name(), brief(key));

@@ -7,6 +7,7 @@
 //                  └────────────┴── final response: this preparation is rolled back
 //
 // A branch shared by several calls is enlisted while it is active, and prepares on the coordinator's command.
+// Another branch may vote late: it enlists its nonce while it works, and responds before it prepares.
 //
 // Two other roles each do a part of this. A stateless participant leaves a branch to others once it has voted. Its
 // session serves no resource, and receives only the commands for shared branches. An agent does no work, and only
@@ -37,6 +38,7 @@ struct WorkReply {
   bool done = false;
   txn::Preparation preparation;  // no nonce for a shared branch, which votes later
   bool reads_only = false;
+  bool is_withdrawn = false;  // the request has failed, and the initiator may commit without it
 };
 
 class Participant final : public Client {
@@ -89,6 +91,7 @@ class Participant final : public Client {
     std::uint64_t epoch = 0;     // database epoch of the connection
     std::uint32_t votes_sent = 0;
     bool refusing = false;
+    bool may_respond_first = false;                    // the leader has accepted the enlistment of its nonce
     std::optional<services::Command> prepare_command;  // acknowledged when the vote is accepted
     std::vector<std::function<void(WorkReply)>> waiting;
   };
@@ -102,6 +105,7 @@ class Participant final : public Client {
     return session() ? session()->session : txn::SessionNumber();
   }
   [[nodiscard]] bool can_share() const;
+  [[nodiscard]] bool can_vote_late() const;
   [[nodiscard]] bool is_stateless() const { return behavior_.role == Role::stateless; }
   [[nodiscard]] bool is_agent() const { return behavior_.role == Role::agent; }
 
@@ -124,6 +128,13 @@ class Participant final : public Client {
   void drop_stale_branches();
   void repeat_enlistments();
   [[nodiscard]] bool is_expired(const txn::Xid& xid) const;
+
+  // Late votes (participant_late_votes.cc).
+  void maybe_enlist_nonce(Attempt attempt);
+  // Ends the work of a branch that has enlisted its nonce.
+  void finish_enlisted_work(Attempt attempt);
+  // Sends the vote of a branch without work until it has a response, and then replies if that is still due.
+  void send_failure(const txn::Vote& failure, std::vector<std::function<void(WorkReply)>> waiting);
 
   // Phase two and in-doubt resolution (participant_phase_two.cc).
   void execute(const services::Command& command);

@@ -73,6 +73,7 @@ void SessionChecker::after_iteration(const services::Leader& leader) {
 void SessionChecker::after_tick(const services::Leader& leader) {
   observe(leader);
   check_expired(leader);
+  check_late_votes(leader);
   check_closed(leader);
 }
 
@@ -95,6 +96,24 @@ void SessionChecker::check_expired(const services::Leader& leader) {
     throw Violation("the undecided transactions of an expired session are rolled back",
                     fmt::format("{} is {} {} ms after the expiry", brief(xid), txn::name(transaction.state),
                                 now_ms - found->second.expired_ms));
+  };
+  for (std::size_t page = 0; page < table.page_count(); ++page) table.for_each_in_page(page, check);
+}
+
+void SessionChecker::check_late_votes(const services::Leader& leader) const {
+  const txn::OpenTransactions& table = leader.transactions().open();
+  if (expired_.empty() || table.count(txn::State::preparing) == 0) return;
+
+  const auto check = [&](const txn::Xid& xid, const txn::Transaction& transaction) {
+    if (transaction.state != txn::State::preparing) return;
+
+    for (const txn::OpenBranch& branch : transaction.branches) {
+      const auto found = expired_.find(txn::session_index(branch.session));
+      const bool is_overdue = found != expired_.end() && found->second.overdue_ticks > table.page_count();
+      if (!branch.awaits_late_vote() || !is_overdue) continue;
+      throw Violation("a commit does not wait for the late vote of an expired session",
+                      fmt::format("{} waits for {}", brief(xid), branch.preparation.branch.view()));
+    }
   };
   for (std::size_t page = 0; page < table.page_count(); ++page) table.for_each_in_page(page, check);
 }

@@ -1,6 +1,7 @@
 // Checks how one node, while it leads, treats the transactions of sessions that have ended:
 //
 // - The undecided transactions of an expired session are rolled back 1.5 s later, after at most one scan of the table.
+// - So are the transactions whose commit waits for its late vote.
 // - A session that its client closes before then is not retired, unless the leader forgets its principal.
 #pragma once
 
@@ -36,6 +37,7 @@ class SessionChecker {
   // Records the sessions that have opened or expired since the last call.
   void observe(const services::Leader& leader);
   void check_expired(const services::Leader& leader);
+  void check_late_votes(const services::Leader& leader) const;
   void check_closed(const services::Leader& leader) const;
 
   World& world_;

@@ -8,6 +8,7 @@ vow_test(txn IN state
     decisions_test.cc
     completion_test.cc
     abort_tombstones_test.cc
+    late_votes_test.cc
     resolve_test.cc
     term_clock_test.cc
     votes_test.cc

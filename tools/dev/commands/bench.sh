@@ -6,7 +6,7 @@
 #   --delay-us N  round-trip time between hosts, for xa_pg, xa_mysql and xa_mariadb
 #   --json FILE   also write the results to FILE: an object if exactly one benchmark is named, otherwise an array
 #
-# VOW_BINARY names the binary that compare, java, messages, sdks, seata and snapshots use, instead of building it.
+# VOW_BINARY names the binary that compare, java, latency, messages, sdks, seata and snapshots use, instead of building it.
 # The last line of each benchmark's output is its result as a JSON object.
 
 names=() options=() delay=() json=''
@@ -27,20 +27,30 @@ while [ $# -gt 0 ]; do
   shift
 done
 
-# shellcheck source=tools/dev/maven.sh
-source tools/dev/maven.sh
-# shellcheck source=tools/dev/languages.sh
-source tools/dev/languages.sh
-# shellcheck source=tools/dev/kafka.sh
-source tools/dev/kafka.sh
 # shellcheck source=tools/dev/mysql.sh
 source tools/dev/mysql.sh
+# shellcheck source=tools/dev/clients.sh
+source tools/dev/clients.sh
+
+# Builds the conformance programs of this release and of the previous one, optimized and without Go's race detector.
+build_latency_programs() {
+  local tree
+  need_packages_of bench_compare
+  need_python_sdk test
+  need_cpp_bank release && build release vow_bench_delay && build_java_programs vow-conformance && need_typescript_sdk || return
+
+  need_previous_sdks release
+  export VOW_PREVIOUS_CPP_BANK=${VOW_PREVIOUS_CPP_BANK:-$previous_tree/build/release/tests/clients/conformance/conformance_bank}
+  for tree in "$PWD" "$previous_tree"; do
+    go build -C "$tree/participant-sdk/go/integration" -o "$tree/build/clients/conformance-go-optimized" ./conformance || return
+  done
+}
 
 need_packages_of bench
 configure release
 mapfile -t known < <(cmake --build --preset release --target help | sed -n 's/^bench_\([a-z0-9_]*\): phony$/\1/p')
 ((${#known[@]} > 0)) || die "found no benchmark targets"
-known+=(compare java messages seata sdks snapshots) # scripts, not targets
+known+=(compare java latency messages seata sdks snapshots) # scripts, not targets
 for name in "${names[@]}"; do
   [[ " ${known[*]} " == *" $name "* ]] || usage_error "unknown benchmark '$name'; choose from: ${known[*]}"
   ((${#delay[@]} == 0)) || [[ $name =~ ^xa_(pg|mysql|mariadb)$ ]] || usage_error "$name does not support --delay-us"
@@ -63,7 +73,7 @@ if [[ " ${names[*]} " =~ \ (java|xa_pg|xa_mysql)\  ]]; then
   build_java_programs vow-bench || exit
   atomikos="$PWD/build/java/vow-bench/*:$PWD/build/java/vow-bench/dependency/*"
 fi
-[[ " ${names[*]} " != *" xa_latency "* ]] || need_packages_of bench_compare
+[[ " ${names[*]} " != *" latency "* ]] || build_latency_programs || exit
 if [[ " ${names[*]} " == *" sdks "* ]]; then
   { need_python_sdk test && need_go && go build -C participant-sdk/go/integration -o "$PWD/build/clients/bench-go" ./bench; } || exit
   need_typescript_sdk || exit
@@ -96,9 +106,7 @@ for name in "${names[@]}"; do
   [ "$name" != xa_mysql ] || program=(env "VOW_MYSQLD=${VOW_MYSQLD:-$PWD/build/mysql/mysqld}" "${program[@]}")
   [[ ! $name =~ ^xa_(pg|mysql)$ ]] || program+=(--atomikos "$atomikos")
   [[ ! $name =~ ^xa_(pg|mysql|mariadb)$ ]] || program+=("${delay[@]}")
-  [ "$name" != xa_latency ] || program+=(--csv build/release/bench/latency.csv)
   "${program[@]}" "${options[@]}" | tee "$output" || die "bench $name failed"
-  [ "$name" != xa_latency ] || (cd build/release/bench && gnuplot ../../../bench/xa/latency.gnuplot)
   results+=("$(tail -n 1 "$output")")
   [[ ${results[-1]} == '{'*'}' ]] || die "the last line of bench $name is not a JSON object: ${results[-1]}"
 done

@@ -38,6 +38,7 @@
 #                     faults, and check the history of clients that contend for named locks; needs root or user namespaces
 #   --shared          for languages: run three instances of each service behind a round-robin proxy, and call each twice
 #                     in the call mode `shared`
+#   --previous        for languages: half of the services use the SDKs of the previous release
 #   --callers N       the number of concurrent callers (default: 6)
 #   --rate N          the most operations per second, of all callers together (default: no limit)
 #   --max-pause S     the time after a promotion within which commits must resume (default: 10)
@@ -96,6 +97,7 @@ fi
 need_vow release
 if needs partitions; then build_lock_checker; fi
 if needs upgrade; then need_previous_programs; fi
+if [[ " $* " == *" --previous "* ]]; then need_previous_sdks dev; fi
 if needs languages || needs snapshots; then build_seata_clients 2.6.0; fi
 if needs java; then build_java_programs vow-conformance; fi
 if needs typescript; then need_typescript_sdk; fi

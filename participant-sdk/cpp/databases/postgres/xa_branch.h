@@ -36,6 +36,10 @@ class XaBranch final : public branch {
   void begin_call() override;
   void end_call(bool keep) override;
   [[nodiscard]] prepare_result prepare() override;
+  // A connection of the application's pool may belong to the request's thread.
+  [[nodiscard]] bool can_prepare_late() const override {
+    return mode_ == access_mode::read_write && server_.config().keep_connections;
+  }
   // One-phase commit requires vow_branch, whose row records the outcome.
   [[nodiscard]] bool can_commit_one_phase() const override { return server_.records()->table_exists(); }
   void commit_one_phase(const preparation& record_id) override;

@@ -105,6 +105,9 @@ class VOW_EXPORT branch {
   virtual void end_call(bool keep);
   /// Prepares the branch. Throws if that fails; the work is then rolled back, by recovery if necessary.
   [[nodiscard]] virtual prepare_result prepare() = 0;
+  /// Returns true if a called service may respond before it prepares this branch. Then prepare() may run on another
+  /// thread once the request has ended, and must not return read_only.
+  [[nodiscard]] virtual bool can_prepare_late() const { return false; }
   /// Returns true if the branch supports commit_one_phase(). Called only for an unprepared branch that is the
   /// sole branch of its transaction.
   [[nodiscard]] virtual bool can_commit_one_phase() const { return false; }

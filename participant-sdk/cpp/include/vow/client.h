@@ -141,7 +141,7 @@ struct run_options {
   /// Cancels waits and retries. A body that returns still commits, so one that stops early must throw.
   std::stop_token stop{};
   /// Applies to serve() only, which needs no option to share branches with a caller in call_mode::shared. False declines
-  /// that, for a process that is frozen between requests. True also shares with callers of release 0.2.0, which send no mode.
+  /// that, and prepares before the response, for a process that is frozen between requests. True also shares with callers of release 0.2.0, which send no mode.
   std::optional<bool> share{};
   /// Up to 15 labels such as `{{"order", "4711"}}`, by which operators find the transaction. They are sent
   /// with its commit or rollback request, so a transaction that commits on a single database without the

@@ -11,6 +11,7 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"os/signal"
 	"strings"
 	"syscall"
 	"time"
@@ -60,7 +61,12 @@ func main() {
 
 	handle("/snapshot", (&reporter{client: client, readers: map[string]reader{}}).snapshot)
 
-	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("BANK_PORT"), nil))
+	go func() { log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("BANK_PORT"), nil)) }()
+
+	terminated, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	<-terminated.Done()
+	client.Close()
 }
 
 // init makes a data race fatal. It restarts the program, because the race detector has already read its

@@ -32,6 +32,7 @@ type Access struct {
 
 	// These are set only for an xa branch, before the first statement.
 	Transaction Transaction
+	OnFirstWrite func() // if set, precedes the first statement that is not a read
 	branch      dialect.Branch
 
 	ended    atomic.Bool

@@ -74,8 +74,11 @@ func (a *Access) admitStatement(tx *Tx, text string, isWrite bool) error {
 		tx.callsBeforeWrite = a.Transaction.CallCount()
 	}
 
-	if isWrite || !a.IsWritten() && sqltext.IsAmbiguous(text) {
+	if !a.IsWritten() && (isWrite || sqltext.IsAmbiguous(text)) {
 		a.MarkWritten()
+		if a.OnFirstWrite != nil {
+			a.OnFirstWrite()
+		}
 	}
 	if !a.IsWritten() {
 		a.reads[text] = struct{}{}

@@ -133,6 +133,17 @@ func (c *Client) SessionUnlessOutage(ctx context.Context) (*Session, error) {
 	return c.await(ctx, true)
 }
 
+// Current returns the open session, or nil. It never waits.
+func (c *Client) Current() *Session {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.current == nil || c.current.Ctx.Err() != nil {
+		return nil
+	}
+	return c.current
+}
+
 func (c *Client) await(ctx context.Context, failFast bool) (*Session, error) {
 	for {
 		c.mu.Lock()

@@ -208,6 +208,11 @@ func (c *Client) SendVote(ctx context.Context, xid string, ballot wire.Vote) (wi
 	return c.Decide(ctx, Request{
 		Path:   "/v1/transactions/" + xid + "/votes",
 		Body:   &ballot,
-		Before: func(s *Session) { ballot.Session = s.ID },
+		Before: func(s *Session) {
+			ballot.Session = s.ID
+			if !s.SupportsLateVotes {
+				ballot.Error = nil // release 0.2.0 rejects the field
+			}
+		},
 	})
 }

@@ -18,6 +18,8 @@ type Session struct {
 	MaxTimeoutS uint64   `json:"max_timeout_s"`
 	Superseded  []uint64 `json:"superseded_incarnations"`
 
+	SupportsLateVotes bool `json:"supports_late_votes"`
+
 	mu       sync.Mutex // guards the fields of this paragraph
 	Epoch    uint64     `json:"epoch"`
 	ClockMs  int64      `json:"clock_ms"`

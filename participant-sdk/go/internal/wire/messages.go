@@ -47,6 +47,24 @@ type Vote struct {
 	Session  string `json:"session"`
 
 	Enlistment uint64 `json:"enlistment,string,omitempty"` // of a shared branch
+	Error *Refusal `json:"error,omitempty"`
+}
+
+// Refusal is the error that a refused vote passes on to the initiator.
+type Refusal struct {
+	Code      string `json:"code"`
+	Message   string `json:"message"`
+	Remedy    string `json:"remedy"`
+	Retryable bool   `json:"retryable"`
+}
+
+// NewRefusal describes the failure of a prepare.
+func NewRefusal(err error) *Refusal {
+	e := errs.As[*errs.Error](err)
+	if e == nil {
+		return &Refusal{Code: errs.Reasons["vote_refused"].Code, Message: errs.Brief(err)}
+	}
+	return &Refusal{e.Code, e.Message, e.Remedy, e.Retryable || e.Outcome == errs.Unknown}
 }
 
 // Action is the instruction in a command, or in the resolution of a branch that recovery has listed. A later

@@ -11,6 +11,10 @@ import (
 type Verdict struct {
 	Verdict, Reason, Message string
 	Unfinished               int // branches that have not confirmed the outcome
+
+	// These are the error of a branch that has refused, if there is a message.
+	Code, Remedy string
+	Retryable    bool
 }
 
 func (v Verdict) String() string {
@@ -65,5 +69,13 @@ func (v Verdict) AsError(name string, outcome errs.Outcome) *errs.Error {
 	}
 
 	t.Remedy += "see `vow explain " + t.Code + "`"
-	return t.With(name, v)
+	err := t.With(name, v)
+
+	// The texts of a participant must not pass through the template.
+	if outcome == errs.RolledBack && v.Reason == "vote_refused" && v.Message != "" {
+		err.Code, err.Remedy, err.Retryable = v.Code, v.Remedy, v.Retryable
+	} else if v.Reason == "vote_missing" {
+		err.Remedy = cmp.Or(v.Remedy, err.Remedy)
+	}
+	return err
 }

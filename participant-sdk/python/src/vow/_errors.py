@@ -161,13 +161,27 @@ def verdict_error(name: str, response: Mapping[str, Any], outcome: Outcome) -> E
     code, retryable = REASONS.get(reason, (verdict_code, False))
     if outcome == "rolled_back":
         message = f"'{name}' was not committed: {cause}"
-        return RolledBack(code, message, f"see `vow explain {code}`", retryable=retryable or verdict == "overloaded")
+        if reason == "vote_refused" and response.get("message"):  # the branch supplies its own error
+            return RolledBack(response["code"], message, response["remedy"], retryable=response["retryable"])
+
+        advice = (reason == "vote_missing" and response.get("remedy")) or f"see `vow explain {code}`"
+        return RolledBack(code, message, advice, retryable=retryable or verdict == "overloaded")
 
     if verdict != "forgotten":
         code = Code.OUTCOME_UNKNOWN
     message = f"the outcome of '{name}' is unknown: the last response was {cause}"
     remedy = f"do not retry; call Client.wait_for_outcome() to get the outcome; see `vow explain {code}`"
     return OutcomeUnknown(code, message, remedy, outcome="unknown")
+
+
+def to_refusal(error: BaseException) -> dict[str, Any]:
+    """Returns the error that a refused vote passes on to the initiator."""
+    if not isinstance(error, Error):
+        return {"code": REASONS["vote_refused"][0], "message": describe(error), "retryable": False}
+
+    message = error.message.encode(errors="replace").decode()
+    is_retryable = error.retryable or error.outcome == "unknown"
+    return {"code": error.code, "message": message, "remedy": error.remedy, "retryable": is_retryable}
 
 
 def describe(error: BaseException, limit: int = 500) -> str:

@@ -67,6 +67,7 @@ class Session:
         self.channel = channel
         self.id: str = opened["session"]
         self.cluster_id: int = opened["cluster_id"]
+        self.supports_late_votes: bool = opened.get("supports_late_votes", False)
         self.known_epoch = {key: opened[key] for key in ("incarnation", "term", "epoch")}
 
     @property

@@ -134,6 +134,7 @@ class EventLoop:
         self._mutex = Lazy(new_lock)
         self._adopted: asyncio.AbstractEventLoop | None = None
         self._own: asyncio.AbstractEventLoop | None = None
+        self.of_server: asyncio.AbstractEventLoop | None = None  # runs until the ASGI lifespan has closed the client
 
     def adopt_running(self) -> None:
         """Selects the caller's loop, if there is one, because the application's pools work only on that loop."""

@@ -90,6 +90,7 @@ class Adapter(ABC):
     """
 
     driver: str  # psycopg, psycopg_async, psycopg2, asyncpg, pymysql, mysqldb or aiomysql
+    is_bound_to_thread = False  # true if the thread of a request uses its connection again after the response
 
     @abstractmethod
     def connect(self) -> Any:
@@ -175,6 +176,7 @@ class EnlistedDatabase(Database[None]):
             borrow=source.borrow,
             unwrap=adapter.unwrap,
             suspend=suspend,
+            is_bound_to_thread=adapter.is_bound_to_thread,
         )
         super().__init__(client, connector, retention)
 

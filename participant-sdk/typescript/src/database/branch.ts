@@ -79,6 +79,8 @@ export interface Owner {
 
   /** Returns the xid for a database that needs it at the begin. A saga step has none. */
   xidForBegin(): Promise<string | undefined>;
+  /** Learns that the branch is about to run its first statement that is not a read. */
+  onFirstWrite(branch: Branch): void;
   /** Receives a transient error of one of the application's statements. */
   onTransientError(branch: Branch, error: unknown, isLockTimeout: boolean): void;
   /** Learns that the server rejects all statements, until a return to a savepoint. */
@@ -92,6 +94,14 @@ export interface Facts {
   setting: string | undefined;
   role?: string;
   isSuperuser?: boolean;
+  /** The place of the markers for the cluster that has accepted the connection. */
+  markers?: Markers & { cluster: number };
+}
+
+/** The schema of Vow's tables with a dot, and the first column of the resource's markers. */
+export interface Markers {
+  prefix: string;
+  scope: string;
 }
 
 /** For each database, the driver's connections that the cluster has accepted. */
@@ -190,7 +200,10 @@ export abstract class Branch {
   }
 
   noteWrite(): void {
-    this.#wordsOfReads = undefined;
+    if (this.#wordsOfReads) {
+      this.#wordsOfReads = undefined;
+      this.owner.onFirstWrite(this);
+    }
   }
 
   /** Returns true only if a rollback would lose no write, lock, notification or snapshot. It queries the server. */
@@ -345,6 +358,8 @@ export abstract class Branch {
   protected abstract readFacts(connection: Connection): Promise<Facts>;
   /** Queries the table ID and the position. It fails instead of waiting for a locked table. */
   protected abstract readIdentity(connection: Connection, cluster: number): Promise<Identity>;
+  /** Queries the agent's row for the resource. Returns undefined if it is missing or unreadable. */
+  protected abstract readMarkers(connection: Connection, cluster: number): Promise<Markers | undefined>;
   protected abstract beginStatements(): string[];
   protected abstract prepareStatements(): string[];
   /** Returns the statements that check the deferred constraints, and leave them deferred. */
@@ -389,12 +404,22 @@ export abstract class Branch {
     return { tableId: Number(row[0]), position: Number(row[1]), isWritable: row[2] === "1" };
   }
 
+  /** Returns the end of a query for the agent's row of the resource. */
+  protected fromRegistration(prefix: string, cluster: number): string {
+    return `from ${prefix}vow_resource where name = '${this.database.name}' and cluster_id = ${cluster} limit 1`;
+  }
+
   /** Returns the insert of the marker. It fails where no agent has registered the resource. */
   protected insertMarker(nonce: string): string {
-    const { name, prefix } = this.database;
     const xid = this.xid!;
-    const scope = `select scope from ${prefix}vow_resource where name = '${name}' and cluster_id = ${clusterOf(xid)} limit 1`;
-    const key = `(${scope}), ${deadlineOf(xid)}, '${xid}', '${this.preparation.branch}'`;
+    const cluster = clusterOf(xid);
+
+    // The subquery costs the server almost as much as the insert.
+    const known = this.facts.markers?.cluster === cluster ? this.facts.markers : undefined;
+    const prefix = known?.prefix ?? this.database.prefix;
+    const scope = known?.scope ?? `(select scope ${this.fromRegistration(prefix, cluster)})`;
+
+    const key = `${scope}, ${deadlineOf(xid)}, '${xid}', '${this.preparation.branch}'`;
     return `insert into ${prefix}vow_xa values (${key}, ${nonce}, 0)`;
   }
 
@@ -483,7 +508,7 @@ export abstract class Branch {
 
   async #checkDatabase(connection: Connection, mayWait: boolean): Promise<void> {
     const { database, facts } = this;
-    const { tableId, isFinal } = await checkDatabase(this.owner.client.coordinator, {
+    const { cluster, tableId, isFinal } = await checkDatabase(this.owner.client.coordinator, {
       resource: database.name,
       role: facts.role,
       isSuperuser: facts.isSuperuser,
@@ -493,6 +518,9 @@ export abstract class Branch {
 
     facts.tableId = tableId;
     if (isFinal) {
+      const markers = await this.readMarkers(connection, cluster);
+      facts.markers = markers && { ...markers, cluster };
+
       const connections = accepted.get(database) ?? new WeakMap();
       connections.set(connection.native, facts);
       accepted.set(database, connections);

@@ -2,11 +2,12 @@ import { errors, mysqlError } from "../catalog.js";
 import { describe, type VowError } from "../errors.js";
 import { ignore } from "../time.js";
 import { type Identity, NO_IDENTITY } from "../wire/check.js";
-import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.js";
+import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS, type Markers } from "./branch.js";
 
 // The error numbers of MySQL that the SDK distinguishes.
 const NULL_VALUE = 1048;
 const DUPLICATE_KEY = 1062;
+const TABLE_ACCESS_DENIED = 1142;
 const NO_SUCH_TABLE = 1146;
 const LOCK_WAIT_TIMEOUT = 1205;
 const READ_ONLY = [1290, 1836];
@@ -15,6 +16,7 @@ const WRONG_BRANCH_STATE = 1399;
 const BRANCH_ROLLED_BACK = 1402;
 const CONNECTION_LOST = 2013;
 
+const SELECT_BRIEFLY = `select /*+ SET_VAR(lock_wait_timeout = ${LOCK_TIMEOUT_MS / 1000}) */`;
 const IS_WRITABLE = "not @@global.read_only";
 
 /** The session's own settings wait in user variables, which costs no round trip. */
@@ -40,14 +42,26 @@ export class MysqlBranch extends Branch {
   }
 
   protected async readIdentity(connection: Connection, cluster: number): Promise<Identity> {
-    const select = `select /*+ SET_VAR(lock_wait_timeout = ${LOCK_TIMEOUT_MS / 1000}) */`;
-    const identity = await this.queryIdentity(connection, select, IS_WRITABLE, cluster).catch((error: unknown) => {
+    const identity = await this.queryIdentity(connection, SELECT_BRIEFLY, IS_WRITABLE, cluster).catch((error: unknown) => {
       return numberOf(error) === NO_SUCH_TABLE ? NO_IDENTITY : Promise.reject(error);
     });
 
     // Without autocommit, the query has begun a transaction.
     await connection.execute(COMMIT);
     return identity;
+  }
+
+  protected async readMarkers(connection: Connection, cluster: number): Promise<Markers | undefined> {
+    // A scope may exceed the integers of JavaScript.
+    const { prefix } = this.database;
+    const query = `${SELECT_BRIEFLY} cast(scope as char), database() ${this.fromRegistration(prefix, cluster)}`;
+    const result = await connection.execute(query).catch((error: unknown) => {
+      return [NO_SUCH_TABLE, TABLE_ACCESS_DENIED].includes(numberOf(error)) ? undefined : Promise.reject(error);
+    });
+    await connection.execute(COMMIT);
+
+    const row = result?.rows[0];
+    return row && { prefix: prefix || `\`${row[1]!.replaceAll("`", "``")}\`.`, scope: row[0]! };
   }
 
   protected beginStatements(): string[] {

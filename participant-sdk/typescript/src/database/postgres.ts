@@ -1,7 +1,7 @@
 import { errors } from "../catalog.js";
 import { describe, type VowError } from "../errors.js";
 import { type Identity, NO_IDENTITY } from "../wire/check.js";
-import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS } from "./branch.js";
+import { Branch, type Connection, type Facts, LOCK_TIMEOUT_MS, type Markers } from "./branch.js";
 import { hasNowait } from "./statements.js";
 
 /** Fails if the application has swallowed an error, or has ended the transaction. */
@@ -54,6 +54,22 @@ export class PostgresBranch extends Branch {
       return NO_IDENTITY;
     }
     return this.queryIdentity(connection, `${LIMIT_LOCK_WAITS}; select`, IS_WRITABLE, cluster);
+  }
+
+  protected async readMarkers(connection: Connection, cluster: number): Promise<Markers | undefined> {
+    const schemas = await connection.execute(
+      "select relnamespace::pg_catalog.regnamespace::text from pg_catalog.pg_class " +
+        `where oid = pg_catalog.to_regclass('${this.database.prefix}vow_resource') ` +
+        "and pg_catalog.has_table_privilege(oid, 'select')",
+    );
+    if (schemas.rows.length === 0) {
+      return undefined;
+    }
+
+    const prefix = `${schemas.rows[0]![0]}.`;
+    const query = `select scope ${this.fromRegistration(prefix, cluster)}`;
+    const [row] = (await connection.execute(LIMIT_LOCK_WAITS, query)).rows;
+    return row && { prefix, scope: row[0]! };
   }
 
   protected beginStatements(): string[] {

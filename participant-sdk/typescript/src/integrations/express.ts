@@ -90,8 +90,8 @@ function toRawRequest(native: IncomingMessage, target: string): RawRequest {
     }
     return native.iterator({ destroyOnReturn: false });
   };
-  const { localAddress, localPort } = socket;
-  return { target, host, headers, isTls: "encrypted" in socket, localAddress, localPort, body };
+  const { localAddress, localPort, server } = socket as typeof socket & Pick<RawRequest, "server">;
+  return { target, host, headers, isTls: "encrypted" in socket, localAddress, localPort, server, body };
 }
 
 /** The members through which Express 4 and 5 reveal the class of their layers. */

@@ -66,7 +66,7 @@ function toIncomingRequest<Native extends Request>(native: Native, environment: 
 
 /** A Request does not reveal its connection. Hono's server for Node.js passes that in the handler's second argument. */
 function toRawRequest(native: Request, url: URL, environment: unknown): RawRequest {
-  const socket = (environment as { incoming?: { socket?: Socket } } | undefined)?.incoming?.socket;
+  const socket = (environment as { incoming?: { socket?: Socket & Pick<RawRequest, "server"> } } | undefined)?.incoming?.socket;
   return {
     target: url.pathname + url.search,
     host: native.headers.get("host") ?? url.host,
@@ -74,6 +74,7 @@ function toRawRequest(native: Request, url: URL, environment: unknown): RawReque
     isTls: socket ? "encrypted" in socket : url.protocol === "https:",
     localAddress: socket?.localAddress,
     localPort: socket?.localPort,
+    server: socket?.server,
     body: () => {
       if (native.bodyUsed) {
         throw new Error("another middleware has read the request's body; add Vow's middleware before it");

@@ -1,4 +1,6 @@
 // The interfaces that applications and integrations see.
+import type { Server } from "node:net";
+
 import type { Labels } from "../wire/names.js";
 import type { CallMode } from "../wire/uses.js";
 
@@ -130,6 +132,8 @@ export interface RawRequest {
   /** The local end of the connection. It must not come from a header. */
   readonly localAddress?: string;
   readonly localPort?: number;
+  /** The server of Node.js that has accepted the connection. Without it, the service prepares before it responds. */
+  readonly server?: Server;
 
   /** Returns the complete body. Throws if a part of it has been consumed. */
   body(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
@@ -156,7 +160,7 @@ export interface ServeOptions<Native = unknown> {
   allowUnused?: (request: IncomingRequest<Native>) => boolean;
   /** Selects the responses that report a failure with a 2xx, such as `{"code": 500}`. Their work is rolled back. */
   isFailure?: (response: OutgoingResponse) => boolean;
-  /** False if calls must not share a branch here, because the process is frozen between requests. */
+  /** False if the process is frozen between requests. It then shares no branch, and prepares before it responds. */
   share?: boolean;
   /** Returns the resource of a saga step. It is needed only if several are enlisted. */
   stepResource?: (request: IncomingRequest<Native>) => string;

@@ -14,6 +14,7 @@ import { Request } from "../wire/transport.js";
 import type { CallMode } from "../wire/uses.js";
 import type { Transaction } from "./api.js";
 import { requireValidMode } from "./calls.js";
+import { type SessionUse, useOptionalSession } from "./shared.js";
 import { BaseTransaction, inContext, WAIT_FINISHED_MS } from "./transaction.js";
 
 const INITIAL_BACKOFF_MS = 10;
@@ -109,6 +110,8 @@ class Attempt extends BaseTransaction {
   readonly #sagas: object[] = [];
 
   #xidRequest: Promise<string> | undefined;
+  /** The session's expiry rolls the transaction back, so it stays open until the end. */
+  #sessionUse: SessionUse | undefined;
   /** True once any party besides one branch may know the transaction. */
   #needsTwoPhases = false;
   #hasRequestedCommit = false;
@@ -144,7 +147,8 @@ class Attempt extends BaseTransaction {
       return result;
     };
 
-    const result = await this.span("vow.attempt", "committed", () => this.execute(start));
+    const running = this.span("vow.attempt", "committed", () => this.execute(start));
+    const result = await running.finally(() => this.#sessionUse?.release());
     await this.runCallbacks();
     return result;
   }
@@ -237,9 +241,18 @@ class Attempt extends BaseTransaction {
   }
 
   async #begin(): Promise<string> {
+    const timeoutS = Math.max(1, Math.ceil(this.deadline.remainingMs / 1000));
+    if (!this.#options.registered) {
+      this.#sessionUse = useOptionalSession(this.client);
+      this.knownXid = this.#sessionUse?.session.newXid(timeoutS);
+    }
+    if (this.knownXid) {
+      return this.knownXid;
+    }
+
     const request = this.#options.registered
       ? new Request("/v1/registered", { timeout_ms: this.#timeoutMs, name: this.name })
-      : new Request("/v1/transactions", { timeout_s: Math.max(1, Math.ceil(this.deadline.remainingMs / 1000)) });
+      : new Request("/v1/transactions", { timeout_s: timeoutS });
 
     const response = await this.sendFirst(request);
     const { xid = "" } = response.body;

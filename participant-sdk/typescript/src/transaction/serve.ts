@@ -135,6 +135,8 @@ export class RequestServer<Native = unknown> {
       mode,
       uses: uses.writes(),
       shares: mode === "shared" && this.#options.share !== false,
+      // A caller without a mode would retry every refusal.
+      mayVoteLate: Boolean(request.header(MODE_HEADER)) && this.#options.share !== false && !isRegistered(context.xid),
       mayBeUnused: !WRITING_METHODS.includes(request.method) || selects(this.#options.allowUnused, request),
       raw: request.raw,
     };

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
 
 import { errors } from "../catalog.js";
 import { MAX_TIMEOUT_MS, warn } from "../client.js";
@@ -24,6 +24,7 @@ import type { RawRequest, ServeResult } from "./api.js";
 import { isClientError, isSuccess } from "./calls.js";
 import type { ExaminedResult } from "./failures.js";
 import { ownHolder } from "./holders.js";
+import { LateVotes } from "./late.js";
 import { handlerResponse, problem } from "./problem.js";
 import { resources } from "./resources.js";
 import { SharedBranch } from "./shared.js";
@@ -51,6 +52,8 @@ export interface Admission extends Context {
   uses: Uses;
   /** True if the request's own branches are shared. */
   shares: boolean;
+  /** True if the service may respond before it prepares. */
+  mayVoteLate: boolean;
   mayBeUnused: boolean;
   raw: RawRequest | undefined;
 }
@@ -75,6 +78,12 @@ export class ServedRequest extends BaseTransaction {
   /** The uses of the own branches. */
   readonly #uses = new Uses();
 
+  readonly #lateVotes: LateVotes | undefined;
+  /** Ends `serve()` before the transaction has ended in this process. */
+  #respond: () => void = ignore;
+  #hasResponded = false;
+  #isRolledBackByLeader = false;
+
   #isDuplicate = false;
   /** True if the request has failed with a 2xx. */
   #hasHiddenFailure = false;
@@ -86,6 +95,12 @@ export class ServedRequest extends BaseTransaction {
 
     this.#xid = this.knownXid = admission.xid;
     this.#admission = admission;
+
+    // Only a server shows that the process outlives its response, and when it shuts down.
+    const server = admission.raw?.server;
+    if (server && admission.mayVoteLate && !admission.shares) {
+      this.#lateVotes = new LateVotes(this.#xid, this.client, server);
+    }
   }
 
   override get branchPath(): string {
@@ -94,8 +109,10 @@ export class ServedRequest extends BaseTransaction {
 
   /** Runs the handler. Throws its error if it has no response, and the SDK has no error either. */
   async serve(handle: () => Promise<ExaminedResult>): Promise<ServeResult> {
+    const responding = new Promise<void>((resolve) => (this.#respond = resolve));
+    const running = this.#run(handle);
     try {
-      await this.span("vow.serve", "prepared", () => this.execute(() => this.#handle(handle)));
+      await Promise.race([responding, running]);
     } catch (error) {
       if (!(error instanceof FailureResponse) && !this.failure) {
         throw error;
@@ -103,10 +120,14 @@ export class ServedRequest extends BaseTransaction {
       return this.#resultOfFailure(error instanceof FailureResponse ? error.status : 500);
     }
 
-    if (this.callbacks.length > 0) {
-      void outside(() => this.runCallbacks());
+    if (this.#hasResponded) {
+      this.#lateVotes!.watch(running);
     }
     return this.#listingWork(BRANCHES_HEADER, [...this.#enlisted, ...this.preparations]);
+  }
+
+  override onFirstWrite(branch: Branch): void {
+    this.#lateVotes?.enlist(branch);
   }
 
   override async openBranch(database: Database): Promise<Branch> {
@@ -152,9 +173,15 @@ export class ServedRequest extends BaseTransaction {
       return this.#keepShared(this.branches);
     }
 
+    if (await this.#lateVotes?.allowsResponse(this.branches)) {
+      await this.#respondFirst();
+    }
+
     await this.prepareBranches();
     const refusal = await this.vote();
+    LateVotes.noteVotes(this.branches, !refusal);
     if (refusal) {
+      this.#isRolledBackByLeader = refusal.verdict === "rolled_back";
       throw refusal.verdict === "rolled_back"
         ? refusal.toError(this.name)
         : errors.inDoubt(this.name, refusal.describe());
@@ -203,6 +230,47 @@ export class ServedRequest extends BaseTransaction {
       warn(`the work that follows '${this.name}' is dropped, because the outcome of ${this.#xid} is unknown`);
     }
     return isCommitted ? "committed" : "unknown";
+  }
+
+  /** Runs the request until it has ended in this process. Once it has responded, a failure goes to the coordinator. */
+  async #run(handle: () => Promise<ExaminedResult>): Promise<void> {
+    try {
+      await this.span("vow.serve", "prepared", () => this.execute(() => this.#handle(handle)));
+      if (this.callbacks.length > 0) {
+        void outside(() => this.runCallbacks());
+      }
+    } catch (error) {
+      await outside(() => this.#reportFailure(error));
+    } finally {
+      this.#lateVotes?.end();
+    }
+  }
+
+  /** Rethrows the error, unless the service has already responded with a success. */
+  async #reportFailure(error: unknown): Promise<void> {
+    if (!this.#hasResponded) {
+      if (error instanceof FailureResponse && this.#mayBeExpected(error.status)) {
+        await this.#lateVotes?.withdraw();
+      }
+      throw error;
+    }
+
+    // One refusal fails the commit. The branches vote in turn, unless one has waited long for another.
+    if (!this.#isRolledBackByLeader) {
+      const branch = this.branches.find(({ hasVoted }) => !hasVoted) ?? this.branches.at(-1)!;
+      await this.#lateVotes!.refuse(this.name, branch, this.failure ?? error, this.deadline);
+    }
+  }
+
+  async #respondFirst(): Promise<void> {
+    if (this.failure) {
+      throw this.failure;
+    }
+
+    // The caller waits for the response, so it precedes the work of the prepare.
+    this.#hasResponded = true;
+    this.#respond();
+    await nextIteration();
   }
 
   async #handle(handle: () => Promise<ExaminedResult>): Promise<void> {

@@ -13,6 +13,7 @@ import { errors } from "../catalog.js";
 import { type Client, warn } from "../client.js";
 import { singleton } from "../context.js";
 import type { Branch } from "../database/branch.js";
+import { toRefusal } from "../errors.js";
 import { Deadline, ignore, settlesWithin } from "../time.js";
 import { CommandSession, type Executor } from "../wire/commands.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
@@ -21,10 +22,13 @@ import type { Command, Response } from "../wire/response.js";
 import { Request } from "../wire/transport.js";
 
 const RECEIPT_ENLISTMENT = "1";
+/** The time after the opening of a session in which no optional one follows it. */
+const REOPEN_MS = 5000;
 
 /** The shared branches of this process, by `keyOf()`. */
 const table = singleton("shared", () => new Map<string, SharedBranch>());
 const currentGroups = singleton("groups", () => new WeakMap<Client, Group>());
+const nextOpenings = singleton("nextOpenings", () => new WeakMap<Client, Deadline>());
 
 /** The request that uses a shared branch. */
 interface User {
@@ -64,7 +68,7 @@ export class SharedBranch {
     this.#acquire(user);
 
     table.set(keyOf(xid, resource), this);
-    this.#group = Group.current(user.client);
+    this.#group = Group.current(user.client, /* isOptional */ false);
     this.#group.members.add(this);
   }
 
@@ -182,7 +186,7 @@ export class SharedBranch {
     }
   }
 
-  /** Returns the vote. The initiator learns only of a refusal, so its cause is logged here. */
+  /** Returns the vote, which passes an error on to the initiator. */
   async #prepareBranch(): Promise<object> {
     try {
       await this.branch.prepare(this.#xid);
@@ -190,30 +194,57 @@ export class SharedBranch {
     } catch (error) {
       warn(`the shared branch of ${this.#xid} on ${this.#resource} could not be prepared`, error);
       await this.branch.rollBack();
-      return { ...this.branch.preparation, resource: this.#resource, vote_kind: "refused" };
+      return { ...this.branch.preparation, resource: this.#resource, vote_kind: "refused", error: toRefusal(error) };
     }
   }
+}
+
+/** The use of a session that only saves time. It keeps the session open until `release()`. */
+export interface SessionUse {
+  readonly session: CommandSession;
+  release(): void;
+}
+
+/** Returns the current session, which may not be open yet. If there is none, it begins to open one for later work. */
+export function useOptionalSession(client: Client): SessionUse | undefined {
+  // A cluster of release 0.2.0, or one with too many sessions, rejects each attempt.
+  if (!currentGroups.has(client) && nextOpenings.get(client)?.hasPassed === false) {
+    return undefined;
+  }
+
+  const group = Group.current(client, /* isOptional */ true);
+  group.optionalUses++;
+  const release = () => {
+    group.optionalUses--;
+    group.session.touch();
+  };
+  return { session: group.session, release };
 }
 
 /** A session, and the shared branches that are enlisted with it. */
 class Group implements Executor {
   readonly members = new Set<SharedBranch>();
   readonly session: CommandSession;
+  needsCommands: boolean;
+  optionalUses = 0;
   readonly #client: Client;
 
-  private constructor(client: Client) {
+  private constructor(client: Client, isOptional: boolean) {
     this.#client = client;
+    this.needsCommands = !isOptional;
     this.session = new CommandSession(client.coordinator, this);
+    nextOpenings.set(client, Deadline.after(REOPEN_MS));
   }
 
-  static current(client: Client): Group {
-    const group = currentGroups.get(client) ?? new Group(client);
+  static current(client: Client, isOptional: boolean): Group {
+    const group = currentGroups.get(client) ?? new Group(client, isOptional);
+    group.needsCommands ||= !isOptional;
     currentGroups.set(client, group);
     return group;
   }
 
   get isBusy(): boolean {
-    return this.members.size > 0;
+    return this.members.size > 0 || this.optionalUses > 0;
   }
 
   async execute({ action, xid, resource, preparation: { branch, nonce } }: Command): Promise<void> {

@@ -259,6 +259,8 @@ export abstract class BaseTransaction implements Transaction, Owner {
     }
   }
 
+  onFirstWrite(_branch: Branch): void {}
+
   onTransientError(_branch: Branch, error: unknown, _isLockTimeout: boolean): void {
     this.fail(errors.transient(this.name, error));
   }

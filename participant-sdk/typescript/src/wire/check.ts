@@ -30,13 +30,14 @@ export interface Check {
 export async function checkDatabase(
   coordinator: Coordinator,
   check: Check,
-): Promise<{ tableId: number; isFinal: boolean }> {
+): Promise<{ cluster: number; tableId: number; isFinal: boolean }> {
   const first = await send(coordinator, check, {});
+  const cluster = first.cluster_id ?? 0;
 
   // Read only now, because an earlier position would look like that of a copy.
-  const { tableId, position, isWritable } = await check.readIdentity(first.cluster_id ?? 0);
+  const { tableId, position, isWritable } = await check.readIdentity(cluster);
   if (tableId === 0 || !first.expected) {
-    return { tableId, isFinal: tableId !== 0 }; // An agent may still create a missing ID.
+    return { cluster, tableId, isFinal: tableId !== 0 }; // An agent may still create a missing ID.
   }
 
   // The position of a demoted primary has stopped, so the cluster would report a copy. A new connection may reach the
@@ -57,7 +58,7 @@ export async function checkDatabase(
   if (second.wrong_role) {
     throw errors.roleRejected(check.resource, second.wrong_role);
   }
-  return { tableId, isFinal: !second.is_provisional };
+  return { cluster, tableId, isFinal: !second.is_provisional };
 }
 
 async function send(coordinator: Coordinator, { resource, mayWait }: Check, fields: object): Promise<Body> {

@@ -107,6 +107,8 @@ export class Coordinator {
       return response;
     }
 
+    request.hasFailed = true;
+
     // Another caller may have moved on already.
     if (this.#nextRoute === route) {
       this.#nextRoute = (route + 1) % this.#routes.length;

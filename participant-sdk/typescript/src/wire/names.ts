@@ -13,6 +13,7 @@ export const FORWARDED_HEADER = "vow-forwarded";
 export const MODE_HEADER = "vow-calls";
 export const RESOURCES_HEADER = "vow-resources";
 export const PROBLEM_TYPE = "application/problem+json";
+export const MAX_SEQUENCE = 2 ** 28 - 1;
 
 const NONCE_LIMIT = 2 ** 40;
 const CONTEXT = /^1\.([0-9a-v]{40})\.([0-9a-f]{16})(?:\..*)?$/;
@@ -42,6 +43,26 @@ export interface Step {
 
 /** Names and values by which `vow search` finds a transaction or a saga. */
 export type Labels = Record<string, string | number | bigint>;
+
+/** The parts of an xid. `session` is the decimal ID, of which the xid has the low bits. */
+interface XidFields extends Record<"cluster" | "term" | "beginMs" | "timeoutS" | "epoch" | "sequence", number> {
+  session: string;
+}
+
+export function formatXid({ cluster, term, beginMs, timeoutS, epoch, session, sequence }: XidFields): string {
+  let xid = BigInt(cluster);
+  const append = (value: number | string, bits: number) => {
+    xid = (xid << BigInt(bits)) | BigInt.asUintN(bits, BigInt(value));
+  };
+
+  append(term, 28);
+  append(beginMs, 42);
+  append(timeoutS, 18);
+  append(epoch, 24);
+  append(session, 28);
+  append(sequence, 28);
+  return xid.toString(32).padStart(40, "0");
+}
 
 export function clusterOf(xid: string): number {
   return Math.floor(digits(xid, 0, 7) / 8);

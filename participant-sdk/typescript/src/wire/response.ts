@@ -32,6 +32,11 @@ export interface Body {
   result_error?: string;
   session?: string;
   supports_stateless_sharing?: boolean;
+  supports_late_votes?: boolean;
+  term?: number;
+  epoch?: number;
+  clock_ms?: number;
+  max_timeout_s?: number;
   commands?: Command[];
   cluster_id?: number;
   expected?: { position?: number };

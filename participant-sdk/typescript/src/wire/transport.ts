@@ -35,6 +35,8 @@ type Action = "commit" | "rollback" | "votes" | "enlistments" | "outcome";
 export class Request {
   /** The number of attempts that may have taken effect without a response that says so. */
   attemptsInDoubt = 0;
+  /** True once an attempt has had no response. */
+  hasFailed = false;
   keepsProcessAlive = true;
   method: "GET" | "POST" | "DELETE";
   readonly body: string | undefined;

@@ -12,7 +12,7 @@ from chaos.serverless import ServerlessProgram
 from chaos.system import describe
 from chaos.workloads.bank import Bank, add_accounts, choose_account
 from conformance.program import Program
-from conformance.sdks import JAVA, TYPESCRIPT
+from conformance.sdks import JAVA, TYPESCRIPT, previous
 from conformance.transfers import Transfer
 from mixed.java import SEATA, TIMEOUT_MS, JavaDatabase, JavaProgram
 from processes import free_port
@@ -25,6 +25,17 @@ BEYOND_SEATA = ("read_only", "renamed", "cancelled_waits", "killed_waits", "cras
 SOCKET_TIMEOUTS = {"postgres": "&socketTimeout=5", "mysql": "&socketTimeout=5000"}
 # A request on a lost connection blocks its thread until it times out. Short timeouts leave time for more faults.
 CLIENT_SETTINGS = {"transport.rpcTmRequestTimeout": 3000, "transport.rpcRmRequestTimeout": 3000}
+
+# PostgreSQL runs a deferred trigger in the prepare, which usually follows the service's response.
+TROUBLED_PREPARES = """
+CREATE FUNCTION trouble() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    IF random() < 0.01 THEN RAISE check_violation; END IF;
+    IF random() < 0.01 THEN RAISE serialization_failure; END IF;
+    IF random() < 0.02 THEN PERFORM pg_sleep(random()); END IF;
+    RETURN NULL;
+END $$;
+CREATE CONSTRAINT TRIGGER trouble AFTER INSERT ON entry INITIALLY DEFERRED
+    FOR EACH ROW WHEN (NEW.effect = 'update') EXECUTE FUNCTION trouble()"""
 
 INSTANCES = 3  # of each service with an SDK, if the calls are shared
 ROUND_ROBIN = """\
@@ -47,7 +58,10 @@ class Languages(Bank):
 
     def __init__(self, sandbox, options):
         self._shares = options.shared
+        self._mixes_releases = options.previous
         super().__init__(sandbox, options)
+        for service in self.system.services_on(self.system.servers.get("postgres")):
+            service.database.query(TROUBLED_PREPARES)
         if self._shares:
             self._add_instances(sandbox)
 
@@ -99,6 +113,14 @@ class Languages(Bank):
     def _stateless_sdks(self, options):
         return [JAVA, TYPESCRIPT]
 
+    def _place(self, sdks, servers):
+        """With --previous, each SDK has the previous release on one of the two servers."""
+        def choose(sdk, server):
+            is_previous = self._mixes_releases and (sdks.index(sdk) + servers.index(server)) % 2 == 1
+            return previous(sdk) if is_previous else sdk
+
+        return [(choose(sdk, server), server) for sdk, server in super()._place(sdks, servers)]
+
     def _program_type(self, sdk):
         # A frozen process cannot keep a shared branch.
         return ServerlessProgram if sdk is TYPESCRIPT and not self._shares else super()._program_type(sdk)
@@ -107,7 +129,7 @@ class Languages(Bank):
         """Returns one service of each client, or any two, in the order of the calls."""
         if chooser.random() < 0.7:
             shuffled = chooser.sample(self._services, len(self._services))
-            services = {service.sdk: service for service in shuffled}.values()
+            services = {service.sdk.name: service for service in shuffled}.values()
         else:
             services = chooser.sample(self._services, 2)
 

@@ -40,7 +40,9 @@ def cause_of(response):
 class Services:
     """One conformance program and database for each SDK, and a further database for the local runs."""
 
-    def __init__(self, bank, server, sdks):
+    def __init__(self, bank, server, sdks, has_both_orders=True):
+        self._has_both_orders = has_both_orders
+
         # With fewer services, most calls would be callbacks.
         named = {f"{sdk.name.lower()}{copy or ''}": sdk for sdk in sdks for copy in range(math.ceil(MIN_SERVICES / len(sdks)))}
         self._programs = {name: bank.add(sdk, Database(server)) for name, sdk in named.items()}
@@ -139,7 +141,7 @@ class Services:
 
         self._running[run] = result, probe_locks
         probe = {"call": {"url": self._probe_url, "work": {"run": run}}}
-        work = chain([*self._work_of(program.root.steps, rows), probe, {"fail": program.root.ending != "success"}])
+        work = chain([*self._work_of(program.root.steps, rows, program.mode), probe, {"fail": program.root.ending != "success"}])
 
         # The default mode is not named, so the programs of the previous release can serve as the control.
         options = {"calls": program.mode} if program.mode != "single" else {}
@@ -150,7 +152,7 @@ class Services:
         result.tables = {name: rows.contents(connection) for name, connection in connections.items()}
         return response, result
 
-    def _work_of(self, steps, rows):
+    def _work_of(self, steps, rows, mode):
         for step in steps:
             match step:
                 case Statement():
@@ -158,17 +160,21 @@ class Services:
                 case Savepoint(inner, is_reverted):
                     name = f"step_{id(step)}"
                     yield {"xa": [f"SAVEPOINT {name}"]}
-                    yield from self._work_of(inner, rows)
+                    yield from self._work_of(inner, rows, mode)
                     yield {"xa": [f"{'ROLLBACK TO' if is_reverted else 'RELEASE'} SAVEPOINT {name}"]}
                 case Request():
-                    yield {"call": self._call_of(step, rows)}
+                    yield {"call": self._call_of(step, rows, mode)}
 
-    def _call_of(self, request, rows):
-        work = chain([*self._work_of(request.steps, rows), {"fail": request.ending == "exception"}])
+    def _call_of(self, request, rows, mode):
+        work = chain([*self._work_of(request.steps, rows, mode), {"fail": request.ending == "exception"}])
         work |= {"not_found": {"status": 404}, "handled": {"body": {"code": 500}}}.get(request.ending, {})
 
+        # The route that declines sharing prepares before it responds. The choice is part of the program, so it is repeatable.
+        prepares_first = self._has_both_orders and mode != "shared" and len(request.steps) % 2 == 0
+        url = f"http://127.0.0.1:{self._programs[request.service].port}/serve{'/unshared' if prepares_first else ''}"
+
         reactions = {"propagate": {}, "ignore": {"ignore": True}, "expect": {"expect": [STATUSES[request.ending]]}}
-        return {"url": f"http://127.0.0.1:{self._programs[request.service].port}/serve", "work": work} | reactions[request.reaction]
+        return {"url": url, "work": work} | reactions[request.reaction]
 
     def _record_reads(self, channel, _, data, is_request):
         """Takes the values from the database's responses, so that the programs need not report them."""

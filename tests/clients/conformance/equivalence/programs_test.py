@@ -35,7 +35,7 @@ class PreviousRelease(ConformanceTest):
     def test_comparison_finds_the_stale_read_of_a_second_call(self):
         bank = self.new_bank()
         self.addCleanup(bank.abandon)
-        services = Services(bank, servers().database("postgres"), PREVIOUS_SDKS.values())
+        services = Services(bank, servers().database("postgres"), PREVIOUS_SDKS.values(), has_both_orders=False)
 
         with self.assertRaises(Difference) as found:
             services.compare_many("single", range(300))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable, MutableMapping
 from typing import Any
 
@@ -27,6 +28,7 @@ async def serve_lifespan(client: Client, app: Application, scope: Message, recei
 
     async def start_and_send(message: Message) -> None:
         if message["type"] == "lifespan.startup.complete":
+            client.loop.of_server = asyncio.get_running_loop()
             client.start()
         await send(message)
 

@@ -49,7 +49,7 @@ def trust_header(name: str, secret: str) -> Callable[[Request], bool]:
 class RouteOptions(Options, total=False):
     """The options of a route. Those of Options apply if the route begins a transaction."""
 
-    share: bool  # False declines the call mode "shared"; True also shares for callers of release 0.2.0
+    share: bool  # False shares nothing, and prepares before the response; True also shares for callers of release 0.2.0
     is_failure: Callable[[int, Mapping[str, str], bytes], bool]  # recognizes a failure by its 2xx, headers and body
     allow_unused: bool  # lets a called POST, PUT, PATCH or DELETE succeed without using the transaction; False
 

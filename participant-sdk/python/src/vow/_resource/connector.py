@@ -15,7 +15,7 @@ Borrow = Callable[[], tuple[Link[C], Callable[[bool], None]]]
 
 @dataclass(frozen=True, eq=False)
 class Connector(Generic[C]):
-    """The settings of a database that never change. Only an adapter sets the last three."""
+    """The settings of a database that never change. Only an adapter sets the last four."""
 
     name: str
     link_type: type[Link[C]]
@@ -26,6 +26,7 @@ class Connector(Generic[C]):
     borrow: Borrow[C] | None = None  # takes one of the application's connections
     unwrap: Callable[[BaseException], BaseException] = lambda error: error  # the driver's error inside a library's
     suspend: Suspend | None = None  # of an asynchronous library
+    is_bound_to_thread: bool = False  # a borrowed connection still belongs to the thread that has lent it
 
     @property
     def is_borrowed(self) -> bool:

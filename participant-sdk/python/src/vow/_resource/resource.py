@@ -56,6 +56,7 @@ class Resource(Generic[C]):
         self.connector = connector
         self.retention_ms = int(retention * 1000)
         self.on_failover: Callable[[], None] = lambda: None
+        self.has_accepted_vote = False  # the latest vote of a called service was accepted
         self.actions: dict[str, Completion] = {}
 
         # The pools are replaced after close() and in a forked child, so the tables get the current one.

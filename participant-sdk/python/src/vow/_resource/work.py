@@ -79,6 +79,7 @@ class Work(Guard[C]):
         self.message_xid: str | None = None  # the transaction whose other branches precede the delivery of a message
         self.has_written = False  # by a statement of the SDK
         self.closed = False
+        self.on_first_write: Callable[[], None] | None = None  # precedes the first statement that is not a read
 
         self._has_link = False
         self._is_interrupted = False
@@ -180,6 +181,10 @@ class Work(Guard[C]):
                 message = f"cannot run {self.sql.text[:40]!r} in a transaction of Vow"
                 remedy = "remove BEGIN, COMMIT and ROLLBACK from the SQL; end a library's session with its methods"
                 self.reject(misuse(message, remedy))
+
+            if self.on_first_write and not self.reads.are_all:
+                notify, self.on_first_write = self.on_first_write, None
+                notify()
 
             for name, is_rollback in self.sql.savepoints:
                 if not is_rollback:
@@ -399,6 +404,10 @@ class BranchWork(Work[C]):
     def looks_written(self) -> bool:
         """True if the branch has run anything but a read. Does not block."""
         return self.has_written or not self.reads.are_all
+
+    def outlives_request(self, server_loop: object) -> bool:
+        """Returns true if the connection stays usable after the response. Any other event loop may end with that."""
+        return not self.connector.is_bound_to_thread and self.link.loop in (None, server_loop)
 
     def overlap(self, has_other_written: bool) -> None:
         """Records that a callback has used the database in another branch, while this one looked unwritten."""

@@ -24,6 +24,7 @@ from .shared import SharedBranches
 class Runtime:
     def __init__(self, settings: Settings, registry: Registry, loop: EventLoop, serves_steps: bool) -> None:
         self.registry = registry
+        self.loop = loop
         self.serves_steps = serves_steps  # and sagas
         self.inherited = False  # true in a forked child, which must not use this object
         self._mutex = threading.Lock()  # guards `_recoveries`

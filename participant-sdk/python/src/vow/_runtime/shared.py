@@ -20,7 +20,7 @@ import threading
 import time
 from typing import Any
 
-from .._errors import fail
+from .._errors import fail, to_refusal
 from .._names import Preparation, branch_name
 from .._resource.branch import Branch
 from .._resource.resource import Resource
@@ -130,7 +130,8 @@ class SharedBranches:
         # The command is repeated until the vote arrives, so the branch may already be prepared. It stays in the
         # table for the same reason.
         try:
-            self._prepare_work(branch, traceparent)
+            if error := self._prepare_work(branch, traceparent):
+                vote.update(error=to_refusal(error))
             vote.update(nonce=branch.preparation.nonce, enlistment=str(branch.enlistment))
             if branch.prepared:
                 vote.update(vote_kind="prepared")
@@ -144,10 +145,10 @@ class SharedBranches:
             else:
                 self.remove(branch)
 
-    def _prepare_work(self, branch: SharedBranch, traceparent: str | None) -> None:
-        """Sets `prepared` if it succeeds. A failure is only logged, because the vote reports it."""
+    def _prepare_work(self, branch: SharedBranch, traceparent: str | None) -> Exception | None:
+        """Sets `prepared` if it succeeds. Returns a failure, which the vote reports."""
         if branch.work is None:
-            return
+            return None
 
         xid = branch.preparation.xid
         try:
@@ -156,10 +157,15 @@ class SharedBranches:
             branch.prepare(Span.start("prepare", traceparent, xid=xid, resource=branch.database.name))
         except Exception as error:
             log.warning("the shared branch %s cannot be prepared: %s", branch.preparation, error)
+            return error
+        return None
 
     def _send_vote(self, xid: str, vote: dict[str, Any]) -> str:
         def body(session: Session) -> dict[str, Any]:
-            return {**vote, "session": session.id}
+            fields = {**vote, "session": session.id}
+            if not session.supports_late_votes:  # release 0.2.0 rejects the field
+                fields.pop("error", None)
+            return fields
 
         until = time.monotonic() + self._coordinator.settings.call_timeout
         return str(self._coordinator.request_verdict(xid, f"{xid}/votes", body, lambda: until)["verdict"])

@@ -40,6 +40,7 @@ from .call import SEATA, Call, Calls
 from .conflicts import KnownUses
 from .hooks import Hooks
 from .interface import Transaction
+from .late_votes import describe_branch
 from .state import State
 
 
@@ -73,6 +74,7 @@ class Attempt(Transaction):
         self._branches: list[Branch] = []
         self._try_indexes = itertools.count()
         self._has_logged_late_work = False
+        self._has_responded = False
         self._end = Future[None]() if runtime.coordinator.settings.defer_late_work else None
 
         span.set(xid=self.xid)
@@ -293,6 +295,28 @@ class Attempt(Transaction):
 
         try:
             if error is None:
+                self._stop_work()
+                if self._may_respond_first():
+                    self._respond_first()
+                    return None
+        except BaseException as raised:
+            # After the response, the branches belong to another thread.
+            if self._has_responded:
+                raise
+            error = raised
+        return self._complete(error)
+
+    def _may_respond_first(self) -> bool:
+        return False
+
+    def _respond_first(self) -> None:
+        """Sets the response, and leaves _complete() to another thread."""
+        raise NotImplementedError
+
+    def _complete(self, error: BaseException | None) -> BaseException | None:
+        """Continues end() once the work has stopped."""
+        try:
+            if error is None:
                 try:
                     self._prepare()
                     self._vote()
@@ -326,8 +350,8 @@ class Attempt(Transaction):
                 self._end.set_result(None)
         return error
 
-    def _prepare(self) -> None:
-        """Rejects further work, and prepares the xa branches. Raises an error if the transaction must not vote."""
+    def _stop_work(self) -> None:
+        """Rejects further work. Raises an error if the transaction must not commit."""
         with self._mutex:
             if self._state is State.ACTIVE:
                 self._state = State.PREPARING
@@ -339,9 +363,14 @@ class Attempt(Transaction):
         if not self.calls.are_complete:
             raise fail("incomplete_call", self.name)
 
-        for branch in list(self._branches):
+        for branch in self._branches:
             if branch.work:
                 branch.work.revoke()
+
+    def _prepare(self) -> None:
+        """Prepares the xa branches. Raises an error if the transaction must not vote."""
+        for branch in self._branches:
+            if branch.work:
                 self._prepare_branch(branch)
 
         # This is the last moment at which an outage can fail the attempt with a known outcome.
@@ -457,9 +486,7 @@ class Attempt(Transaction):
         return list(dict.fromkeys(own + self.calls.branches()))
 
     def _vote_of(self, branch: Branch, session: Session) -> dict[str, Any]:
-        _, name, nonce = branch.preparation
-        resource = branch.database.name
-        return {"branch": name, "nonce": nonce, "resource": resource, "vote_kind": "prepared", "session": session.id}
+        return {**describe_branch(branch), "vote_kind": "prepared", "session": session.id}
 
     def _request(self, operation: str, body: Body, until: float, *, fails_in_outage: bool = False) -> dict[str, Any]:
         """Repeats a request until it has a verdict. Coordinator.request_verdict() has the errors."""

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextvars
+import logging
 import time
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from .._errors import Error, fail, misuse, verdict_error
+from .._errors import Error, fail, misuse, to_refusal, verdict_error
 from .._names import Xid, branch_name, format_branches
 from .._resource.branch import Branch
 from .._resource.resource import Resource
@@ -20,6 +22,7 @@ from .._tracing import Span
 from .._uses import Access, Inherited, Use
 from .attempt import CURRENT, Attempt
 from .conflicts import KnownUses
+from .late_votes import LateVotes, describe_branch
 from .state import State
 
 _CALLBACK_THREADS = 16
@@ -52,6 +55,11 @@ class Incoming(NamedTuple):
             return bool(self.share)
         return self.inherited.mode == "shared" and self.share is not False
 
+    @property
+    def may_vote_late(self) -> bool:
+        """True if the service may respond before it prepares. A caller without a mode would retry every refusal."""
+        return self.inherited.mode is not None and self.share is not False and not self.xid.registered
+
 
 class Participant(Attempt):
     """The part of a caller's transaction that one request to this service executes."""
@@ -61,6 +69,7 @@ class Participant(Attempt):
         super().__init__(runtime, session, name, request.xid, request.path, span, uses)
         self._incoming = request
         self._shared: list[SharedBranch] = []  # that this request has taken or begun
+        self._late_votes = LateVotes(runtime, name, self.xid)
 
     @property
     def is_used(self) -> bool:
@@ -96,7 +105,7 @@ class Participant(Attempt):
 
     def _begin_branch(self, database: Resource[Any]) -> BranchWork[Any]:
         if not self._incoming.shares:
-            return super()._begin_branch(database)
+            return self._begin_own(database)
 
         self.uses.check_begin(database.encoded_name, may_share=True)
         branch = self.runtime.shared.take(self.xid, database) or self._begin_shared(database)
@@ -109,6 +118,18 @@ class Participant(Attempt):
         self._shared.append(branch)
         branch.work.begin_call(self)
         return branch.work
+
+    def _begin_own(self, database: Resource[Any]) -> BranchWork[Any]:
+        work = super()._begin_branch(database)
+        branch = self._branches[-1]
+
+        def enlist() -> None:
+            if work.outlives_request(self.runtime.loop.of_server):
+                self._late_votes.enlist(branch)
+
+        if self._incoming.may_vote_late:
+            work.on_first_write = enlist
+        return work
 
     def _begin_shared(self, database: Resource[Any]) -> SharedBranch:
         if self.uses.is_shared(database.encoded_name):
@@ -130,8 +151,14 @@ class Participant(Attempt):
         if response["verdict"] != "accepted":
             raise verdict_error(self.name, response, "rolled_back")
 
-    def _prepare_branch(self, branch: Branch) -> None:
-        has_only_read = branch.work is not None and branch.work.end_as_read()
+    def _stop_work(self) -> None:
+        super()._stop_work()
+        for branch in list(self._branches):
+            if branch.work:
+                self._end_if_only_read(branch, branch.work)
+
+    def _end_if_only_read(self, branch: Branch, work: BranchWork[Any]) -> None:
+        has_only_read = work.end_as_read()
         self.uses.add_own(branch.database.encoded_name, Use(Access.READ if has_only_read else Access.WRITTEN))
 
         if has_only_read and not self._awaits_commit:
@@ -140,7 +167,18 @@ class Participant(Attempt):
             self.runtime.scheduler.release(branch.preparation)
         else:
             branch.database.require_prepare()
-            super()._prepare_branch(branch)
+
+    def _may_respond_first(self) -> bool:
+        return not self._shared and self._late_votes.allows_response(self._branches)
+
+    def _respond_first(self) -> None:
+        self._list_in_response(self._preparations())
+        self.hooks.end_watchers(self.name, has_failed=False)
+
+        self._state = State.RESPONDED
+        self._has_responded = True
+        context = contextvars.copy_context()
+        self._late_votes.start(lambda: context.run(self._complete, None))
 
     def _end_shared_calls(self, keep: bool) -> None:
         """Keeps or reverts the request's work in each shared branch, and enlists those that remain."""
@@ -193,6 +231,7 @@ class Participant(Attempt):
 
             try:
                 self._end_shared_calls(keep=False)
+                self._late_votes.withdraw()
                 self._list_in_response([])
             except Error as failure:
                 # The caller cannot continue, and would take the handler's response for the final result.
@@ -220,7 +259,13 @@ class Participant(Attempt):
         return [(name, 0) for pair in pairs for name in pair]
 
     def _decide(self) -> None:
-        self._send_votes()
+        try:
+            self._send_votes()
+        except Error:
+            self._note_votes(are_accepted=False)
+            raise
+
+        self._note_votes(are_accepted=True)
         self._list_in_response(self._preparations())
         self._record_acceptance()
 
@@ -229,11 +274,19 @@ class Participant(Attempt):
             preparations = [branch.preparation for branch in (*self._branches, *self._shared)]
             self.runtime.outcomes.watch(self.xid, self.deadline + _OUTCOME_TIMEOUT, preparations, self._on_outcome)
 
+    def _note_votes(self, are_accepted: bool) -> None:
+        for branch in self._branches:
+            if not branch.preparation.is_barrier:
+                branch.database.has_accepted_vote = are_accepted
+
     def _record_acceptance(self) -> None:
         if self._state is State.IN_DOUBT:
             self._state = State.VOTED
 
     def _ended(self, error: BaseException | None) -> BaseException | None:
+        if error is not None and self._has_responded and self._state is not State.ROLLED_BACK:
+            self._refuse_late(error)
+
         # A Seata caller may ignore the failure, and its commit would cover the part of the request that has voted.
         if error is not None and self.is_registered:
             has_voted = any(branch.is_registered for branch in self._branches)
@@ -259,6 +312,15 @@ class Participant(Attempt):
         if response["verdict"] != "rolled_back" or response.get("reason") == "preparation_mismatch":
             message = "cannot roll back %s after '%s' failed; a commit may include part of the request's work"
             log.warning(message, self.xid, self.name)
+
+    def _refuse_late(self, error: BaseException) -> None:
+        """Fails the caller's commit with this error, after the response."""
+        refusal = to_refusal(error)
+        level = logging.DEBUG if refusal["retryable"] else logging.WARNING
+        log.log(level, "'%s' has responded, but fails the commit of %s: %s", self.name, self.xid, error)
+
+        # The branches vote in turn, so the last one has not voted. One refusal fails the commit.
+        self._send_refusal({**describe_branch(self._branches[-1]), "vote_kind": "refused", "error": refusal})
 
     def _send_refusal(self, vote: dict[str, Any]) -> dict[str, Any]:
         """Outlasts a cancellation and an overload, because neither keeps the caller from committing."""

@@ -15,9 +15,11 @@ class State(enum.Enum):
            └───────────┴───────▶ ABORTED ───▶ CONTRADICTED ◀───────────┘
 
     From                  To                      Function
-    ACTIVE                PREPARING               Attempt._prepare
+    ACTIVE                PREPARING               Attempt._stop_work
     ACTIVE, PREPARING     ABORTED                 Attempt._stop_unvoted
-    PREPARING             IN_DOUBT                Attempt._vote
+    PREPARING             RESPONDED               Participant._respond_first
+    RESPONDED             ABORTED                 Attempt._stop_unvoted
+    PREPARING, RESPONDED  IN_DOUBT                Attempt._vote
     IN_DOUBT              COMMITTED, ROLLED_BACK  Attempt._record_verdict
     IN_DOUBT              VOTED                   Participant._record_acceptance
     ABORTED, ROLLED_BACK  CONTRADICTED            Initiator._record_contradiction
@@ -28,6 +30,7 @@ class State(enum.Enum):
 
     ACTIVE = enum.auto()  # accepts work
     PREPARING = enum.auto()  # rejects work; any failure still rolls back
+    RESPONDED = enum.auto()  # as PREPARING, but a called service has already listed its branches in its response
     ABORTED = enum.auto()  # rolled back by this process
     IN_DOUBT = enum.auto()  # the initiator's commit request, or a called service's vote, may have been sent
     VOTED = enum.auto()  # the votes of a called service are accepted, and its caller decides
@@ -38,7 +41,7 @@ class State(enum.Enum):
     @property
     def may_abort(self) -> bool:
         """True if this process can roll back without a verdict."""
-        return self in (State.ACTIVE, State.PREPARING, State.ABORTED)
+        return self in (State.ACTIVE, State.PREPARING, State.RESPONDED, State.ABORTED)
 
     @property
     def outcome(self) -> Outcome | None:
@@ -49,6 +52,7 @@ class State(enum.Enum):
 _OUTCOMES: dict[State, Outcome | None] = {
     State.ACTIVE: None,
     State.PREPARING: None,
+    State.RESPONDED: "unknown",
     State.ABORTED: "rolled_back",
     State.IN_DOUBT: "unknown",
     State.VOTED: "unknown",

@@ -158,6 +158,8 @@ class DjangoDatabase(EnlistedDatabase):
 
 
 class DjangoAdapter(Adapter):
+    is_bound_to_thread = True
+
     def __init__(self, alias: str, driver: str) -> None:
         self.driver = driver
         self._alias = alias

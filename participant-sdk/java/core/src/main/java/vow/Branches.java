@@ -72,7 +72,15 @@ final class Branches {
     if (isRead) {
       branch.onRead(text.sql().toString());
     } else {
+      onWrite(branch);
+    }
+  }
+
+  /** Notes work that may write or lock. */
+  void onWrite(Branch branch) {
+    if (!branch.hasWritten()) {
       branch.onWrite();
+      transaction.onFirstWrite(branch);
     }
   }
 

@@ -149,11 +149,11 @@ final class ConnectionHandle implements InvocationHandler {
     }
 
     if (method.getName().equals("unwrap") || result instanceof Connection) {
-      branch.onWrite();
+      owner.branches.onWrite(branch);
     } else if (result instanceof Statement && statement != null) {
       return statement;
     } else if (result instanceof Statement) {
-      branch.onWrite();
+      owner.branches.onWrite(branch);
     } else if (result instanceof ResultSet) {
       return newWatchedProxy(ResultSet.class, result, statement);
     } else if (result instanceof DatabaseMetaData) {

@@ -21,6 +21,7 @@ import vow.internal.Names;
 import vow.internal.Request;
 import vow.internal.Response;
 import vow.internal.Response.Verdict;
+import vow.internal.Session;
 
 /** One attempt at a transaction that this process has begun, and whose outcome it requests. */
 final class InitiatedTransaction extends Transaction {
@@ -117,10 +118,14 @@ final class InitiatedTransaction extends Transaction {
 
   @Override
   String requireXid() {
-    if (xid == null) {
-      int seconds = (deadline.remainingMillis() + 999) / 1000;
-      xid = begin(Request.post("/v1/transactions", Json.object().put("timeout_s", seconds)));
+    if (xid != null) {
+      return xid;
     }
+
+    int seconds = (deadline.remainingMillis() + 999) / 1000;
+    Session session = optionalSession();
+    String own = session == null ? null : session.newXid(seconds);
+    xid = own != null ? own : begin(Request.post("/v1/transactions", Json.object().put("timeout_s", seconds)));
     return xid;
   }
 

@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import vow.database.Branch;
 import vow.database.XaBranch;
 import vow.internal.Deadline;
 import vow.internal.Errors;
@@ -26,6 +27,9 @@ import vow.internal.Use;
 final class JoinedTransaction extends Transaction {
   private final Exchange exchange;
   private boolean isDuplicate;
+  private LateVotes lateVotes; // null unless the service may respond before it prepares
+  private Runnable pendingVote; // null unless it does
+  private boolean isRolledBackByLeader;
 
   private int status = 500; // of the handler
   private boolean hasHiddenFailure; // The request has failed although that status is 2xx.
@@ -50,8 +54,12 @@ final class JoinedTransaction extends Transaction {
     long remainingMillis = Names.deadlineMillis(xid) - System.currentTimeMillis();
     deadline = Deadline.after(Duration.ofMillis(Math.min(remainingMillis, Duration.ofDays(4).toMillis())));
 
-    if (mode == CallMode.SHARED && vow.shares && exchange.mayShare()) {
+    // Both need a process that keeps running after its response. A caller without a mode would retry every refusal.
+    boolean outlivesResponse = vow.shares && exchange.mayShare();
+    if (outlivesResponse && mode == CallMode.SHARED) {
       sharedCall = new SharedCall(this, exchange);
+    } else if (outlivesResponse && !isRegistered() && !values(exchange, Call.MODE_HEADER).isEmpty()) {
+      lateVotes = new LateVotes(this);
     }
   }
 
@@ -105,9 +113,27 @@ final class JoinedTransaction extends Transaction {
 
     if (sharedCall != null) {
       sharedCall.keepWork();
-    } else {
-      prepareAndVote(needsBranch);
+      return;
     }
+
+    reportWrites(needsBranch);
+    if (lateVotes != null && lateVotes.reserve()) {
+      pendingVote = vow.tracing.propagate(this::voteLate);
+    } else {
+      prepareAndVote();
+    }
+  }
+
+  @Override
+  void onFirstWrite(Branch branch) {
+    if (lateVotes != null && branch instanceof XaBranch voter) {
+      lateVotes.enlist(voter);
+    }
+  }
+
+  @Override
+  boolean hasPendingVote() {
+    return pendingVote != null;
   }
 
   @Override
@@ -119,6 +145,9 @@ final class JoinedTransaction extends Transaction {
       sharedCall.abandon();
     }
     branches.rollBack();
+    if (lateVotes != null && ending == Ending.REVERTED) {
+      lateVotes.withdraw();
+    }
 
     // A Seata caller could ignore the failure, and commit the part of the request that has voted. It also takes any 2xx
     // for a success.
@@ -137,7 +166,13 @@ final class JoinedTransaction extends Transaction {
   void deliver(Outcome outcome) {
     if (outcome == Outcome.ROLLED_BACK) {
       super.deliver(outcome);
-    } else if (!listeners.isEmpty()) {
+    } else if (!hasPendingVote()) {
+      watchOutcome();
+    }
+  }
+
+  private void watchOutcome() {
+    if (!listeners.isEmpty()) {
       vow.outcomes.watch(xid, deadline.plus(vow.outcomeTimeout), (learned, hasFinished) -> {
         hasUnfinishedBranches = !hasFinished;
         recordVisibility(learned);
@@ -164,6 +199,11 @@ final class JoinedTransaction extends Transaction {
         throw error;
       }
       sendProblem(failure());
+    } finally {
+      // Only now have the framework's synchronizations stopped using the transaction.
+      if (hasPendingVote()) {
+        vow.pendingVotes.start(pendingVote);
+      }
     }
   }
 
@@ -208,18 +248,41 @@ final class JoinedTransaction extends Transaction {
     }
   }
 
-  private void prepareAndVote(boolean mayHaveReaders) {
+  private void reportWrites(boolean mayHaveReaders) {
     for (XaBranch branch : branches.voters()) {
       if (!mayHaveReaders || !branch.hasOnlyRead()) {
         uses.report(branch.database().name(), Use.WRITTEN);
       }
     }
+  }
 
+  private void prepareAndVote() {
     branches.prepare();
     Response refusal = branches.vote(deadline.plus(CALL_TIMEOUT));
-    if (refusal != null) {
-      throw refusal.verdict() == Verdict.ROLLED_BACK ? refusal.toError(name())
-                                                     : Errors.IN_DOUBT.with(name(), refusal.describe());
+
+    if (refusal == null) {
+      branches.voters().forEach(branch -> vow.pendingVotes.proven.add(branch.database()));
+      return;
+    }
+
+    branches.voters().forEach(branch -> vow.pendingVotes.proven.remove(branch.database()));
+    isRolledBackByLeader = refusal.verdict() == Verdict.ROLLED_BACK;
+    throw isRolledBackByLeader ? refusal.toError(name()) : Errors.IN_DOUBT.with(name(), refusal.describe());
+  }
+
+  /** Runs after the response, so a failure can reach the caller only through the coordinator. */
+  private void voteLate() {
+    try {
+      prepareAndVote();
+      watchOutcome();
+    } catch (RuntimeException | Error error) {
+      branches.rollBack();
+      if (!isRolledBackByLeader) {
+        lateVotes.refuse(error);
+      }
+      super.deliver(Outcome.ROLLED_BACK);
+    } finally {
+      release();
     }
   }
 

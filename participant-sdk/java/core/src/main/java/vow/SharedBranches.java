@@ -10,6 +10,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
 import vow.SharedBranch.State;
 import vow.internal.Deadline;
@@ -29,10 +31,14 @@ import vow.internal.Timers;
  * <p>A request cannot know whether it is the last one of its transaction, so it cannot prepare a shared branch. It only
  * enlists the branch, under a session. At the commit, the coordinator sends the command {@code prepare} through that
  * session, and the process votes. From then on the branch is like any other, and an agent finishes it.
+ *
+ * <p>Other work uses the same session to save time, but never waits for it.
  */
 final class SharedBranches implements Session.Listener {
   private static final Duration IDLE_SESSION_TIME = Duration.ofSeconds(10);
   private static final Duration OUTCOME_INTERVAL = Duration.ofSeconds(5);
+  /** A cluster of release 0.2.0, or one with too many sessions, rejects each attempt at an optional one. */
+  private static final Duration REOPEN_INTERVAL = Duration.ofSeconds(5);
 
   private record Key(String xid, String resource) {}
 
@@ -42,7 +48,10 @@ final class SharedBranches implements Session.Listener {
 
   /** Keeps a session from closing for idleness while a new branch chooses it. */
   private final ReentrantLock sessionLock = new ReentrantLock();
-  private Session session; // null while there is none
+  private volatile Session session; // null while there is none
+  private boolean isClosed;
+  private final AtomicInteger optionalUses = new AtomicInteger();
+  private final AtomicReference<Deadline> nextOpening = new AtomicReference<>(Deadline.after(Duration.ZERO));
   private volatile Deadline idleSessionEnd = Deadline.after(IDLE_SESSION_TIME);
 
   SharedBranches(Vow vow) {
@@ -76,7 +85,8 @@ final class SharedBranches implements Session.Listener {
     sessionLock.lock();
     try {
       if (session == null) {
-        session = Session.start(vow.coordinator, openSession(shared.resource()), this, workers);
+        var freshness = Session.Freshness.ofNextRequest();
+        session = Session.start(vow.coordinator, openSession(shared.resource()), freshness, this, workers);
       }
       shared.session = session;
     } finally {
@@ -85,6 +95,29 @@ final class SharedBranches implements Session.Listener {
 
     shared.timer = vow.atDeadline(shared.deadline, () -> expire(shared));
     watchOutcome(shared);
+  }
+
+  /**
+   * Returns the session, and keeps it open until {@link #releaseSession}. If there is none, it returns null, and begins to
+   * open one for later work.
+   */
+  Session useOptionalSession() {
+    Session current = session;
+    if (current != null) {
+      optionalUses.incrementAndGet();
+      return current;
+    }
+
+    Deadline due = nextOpening.get();
+    if (vow.shares && due.hasPassed() && nextOpening.compareAndSet(due, Deadline.after(REOPEN_INTERVAL))) {
+      workers.execute(this::openOptionalSession);
+    }
+    return null;
+  }
+
+  void releaseSession() {
+    idleSessionEnd = Deadline.after(IDLE_SESSION_TIME);
+    optionalUses.decrementAndGet();
   }
 
   /** Ends the caller's use of the branch. */
@@ -117,6 +150,7 @@ final class SharedBranches implements Session.Listener {
 
     sessionLock.lock();
     try {
+      isClosed = true;
       if (session != null) {
         session.close();
         session = null;
@@ -141,7 +175,7 @@ final class SharedBranches implements Session.Listener {
   public boolean retireIfIdle(Session idle) {
     sessionLock.lock();
     try {
-      boolean isRetired = table.isEmpty() && idleSessionEnd.hasPassed();
+      boolean isRetired = table.isEmpty() && optionalUses.get() == 0 && idleSessionEnd.hasPassed();
       if (isRetired && session == idle) {
         session = null;
       }
@@ -168,8 +202,26 @@ final class SharedBranches implements Session.Listener {
     orphans.forEach(shared -> workers.execute(() -> abandon(shared)));
   }
 
+  private void openOptionalSession() {
+    sessionLock.lock();
+    try {
+      if (session != null || isClosed) {
+        return;
+      }
+
+      var freshness = Session.Freshness.ofNextRequest();
+      Response response = vow.coordinator.sendUnlessFailing(Session.openRequest(true));
+      if (!response.text("session").isEmpty()) {
+        idleSessionEnd = Deadline.after(IDLE_SESSION_TIME);
+        session = Session.start(vow.coordinator, response, freshness, this, workers);
+      }
+    } finally {
+      sessionLock.unlock();
+    }
+  }
+
   private Response openSession(String resource) {
-    Response response = vow.sendFirst(resource, Session.openRequest());
+    Response response = vow.sendFirst(resource, Session.openRequest(false));
     if (response.text("session").isEmpty()) {
       throw response.toError(resource);
     }
@@ -201,10 +253,11 @@ final class SharedBranches implements Session.Listener {
 
   private void prepareAndVote(Session.Command command, SharedBranch shared) {
     String enlistment = Long.toString(shared.enlistment);
-    if (shared.state == State.OPEN && !tryPrepare(shared)) {
+    RuntimeException failure = shared.state == State.OPEN ? tryPrepare(shared) : null;
+    if (failure != null) {
       shared.isAbandoned = true;
       ObjectNode refusal = voteWithoutWork(command, "refused").put("nonce", shared.branch.preparation().nonce());
-      vote(command, refusal.put("enlistment", enlistment));
+      vote(command, refusal.put("enlistment", enlistment).set("error", LateVotes.toRefusal(failure)));
       return;
     }
 
@@ -218,18 +271,19 @@ final class SharedBranches implements Session.Listener {
     }
   }
 
-  private boolean tryPrepare(SharedBranch shared) {
+  /** Returns the failure, or null. */
+  private RuntimeException tryPrepare(SharedBranch shared) {
     if (shared.deadline.hasPassed()) {
-      return false;
+      return Errors.DEADLINE_PASSED.with(shared.resource(), "prepare");
     }
 
     try {
       shared.branch.prepare(shared.xid, false);
       shared.state = State.PREPARED;
-      return true;
+      return null;
     } catch (RuntimeException error) {
       Vow.LOG.log(WARNING, "cannot prepare the shared branch of " + shared.xid + " on " + shared.resource(), error);
-      return false;
+      return error;
     }
   }
 

@@ -10,6 +10,11 @@ public interface Tracer {
   /** {@return the header traceparent for the thread's current span, or null} */
   String traceparent();
 
+  /** {@return a task that runs this one on any thread, with the current span of the calling thread} */
+  default Runnable propagate(Runnable task) {
+    return task;
+  }
+
   /** A span that has started. */
   interface Span {
     /** Adds the attributes, and ends the span. */

@@ -43,6 +43,12 @@ record Tracing(Tracer tracer) {
     return value != null && TRACEPARENT.matcher(value).matches() ? value : null;
   }
 
+  /** Returns a task whose spans are children of the current one. */
+  Runnable propagate(Runnable task) {
+    Runnable traced = tracer == null ? null : guarded(() -> tracer.propagate(task));
+    return traced == null ? task : traced;
+  }
+
   private static <T> T guarded(Supplier<T> action) {
     try {
       return action.get();

@@ -22,6 +22,7 @@ import vow.internal.Deadline;
 import vow.internal.Errors;
 import vow.internal.Labels;
 import vow.internal.Names;
+import vow.internal.Session;
 
 /**
  * This process's part of a transaction, which {@link Vow#current} returns. It belongs to one thread; only its calls may
@@ -75,6 +76,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   private volatile boolean isVisible;
   private boolean expectsListener;
   private Future<?> timer;
+  private Session session; // null unless this transaction keeps the optional session open
 
   Transaction(Vow vow, TransactionOptions options, String path, boolean isLocal) {
     this.vow = vow;
@@ -285,6 +287,14 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     return xid;
   }
 
+  /** Learns that the branch is about to run its first statement that is not a read. */
+  void onFirstWrite(Branch branch) {}
+
+  /** Returns whether {@link #complete} has left the branches to another thread, which calls {@link #release}. */
+  boolean hasPendingVote() {
+    return false;
+  }
+
   /** Returns the outcome after {@link #complete}. */
   Outcome outcomeOfCompletion() {
     return Outcome.COMMITTED;
@@ -417,6 +427,28 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     }
   }
 
+  /** Returns the session that saves this transaction time, or null. It stays open until {@link #release}. */
+  final synchronized Session optionalSession() {
+    if (session == null) {
+      session = vow.sharedBranches.useOptionalSession();
+    }
+    return session;
+  }
+
+  /** Gives up the connections, the timer and the session. */
+  final void release() {
+    branches.list.forEach(Branch::rollBack); // whatever an unexpected exception has left
+    synchronized (this) {
+      if (timer != null) {
+        timer.cancel(false);
+      }
+      if (session != null) {
+        vow.sharedBranches.releaseSession();
+        session = null;
+      }
+    }
+  }
+
   final synchronized void startTimer() {
     if (timer == null && deadline != null) {
       timer = vow.atDeadline(deadline, this::expire);
@@ -473,13 +505,9 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   }
 
   private void finish(Outcome outcome) {
-    branches.list.forEach(Branch::rollBack); // whatever an unexpected exception has left
-    synchronized (this) {
-      if (timer != null) {
-        timer.cancel(false);
-      }
+    if (!hasPendingVote()) {
+      release();
     }
-
     recordVisibility(outcome);
 
     int status = switch (outcome) {

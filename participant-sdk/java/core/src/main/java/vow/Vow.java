@@ -60,6 +60,7 @@ public final class Vow implements AutoCloseable {
   final String instanceUrl; // null if it is the local address of each connection
   final String processId = Names.randomHex(16);
   final SharedBranches sharedBranches = new SharedBranches(this);
+  final PendingVotes pendingVotes = new PendingVotes();
   /** The hosts of an earlier release about which a warning has been logged. */
   final Set<String> outdatedHosts = ConcurrentHashMap.newKeySet();
   final ServedPaths servedPaths = new ServedPaths();
@@ -327,11 +328,27 @@ public final class Vow implements AutoCloseable {
   }
 
   /**
-   * Rolls back the shared branches that are not prepared, waits for up to 5 s for the callbacks of served requests, and
-   * closes the connections to the coordinator.
+   * Waits for up to 5 s for the prepares that follow their responses. They need their pools.
+   *
+   * @hidden
+   */
+  public void awaitPendingVotes() {
+    try {
+      if (!pendingVotes.drain(InitiatedTransaction.WAIT_FINISHED)) {
+        LOG.log(WARNING, "closing before all branches have voted; their transactions may roll back");
+      }
+    } catch (InterruptedException interrupted) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  /**
+   * Waits for up to 5 s each for the votes and the callbacks of served requests, rolls back the shared branches that are
+   * not prepared, and closes the connections to the coordinator. Call it before you close the pools.
    */
   @Override
   public void close() {
+    awaitPendingVotes();
     sharedBranches.close();
 
     try {

@@ -146,7 +146,8 @@ public final class VowBuilder {
   }
 
   /**
-   * Lets this service decline to share its branches, as one must that is frozen between requests. The default is true.
+   * Set this to false in a process that is frozen between requests. It then shares no branch, prepares before it responds,
+   * and opens no session. The default is true.
    */
   public VowBuilder share(boolean value) {
     share = value;

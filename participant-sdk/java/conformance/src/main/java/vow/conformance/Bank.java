@@ -13,6 +13,7 @@ import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.http.MediaType;
 import org.springframework.http.ResponseEntity;
+import org.springframework.transaction.support.TransactionTemplate;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RequestBody;
 import org.springframework.web.bind.annotation.RestController;
@@ -30,11 +31,13 @@ import vow.spring.web.TrustedCallers;
 public class Bank {
   private final Vow vow;
   private final Worker worker;
+  private final TransactionTemplate transactions;
   private final ObjectMapper json = new ObjectMapper();
 
-  Bank(Vow vow, Worker worker) {
+  Bank(Vow vow, Worker worker, TransactionTemplate transactions) {
     this.vow = vow;
     this.worker = worker;
+    this.transactions = transactions;
   }
 
   public static void main(String[] arguments) {
@@ -106,6 +109,12 @@ public class Bank {
         .location(status / 100 == 3 ? URI.create("/serve") : null)
         .contentType(MediaType.APPLICATION_JSON)
         .body(work.get("body"));
+  }
+
+  @PostMapping("/local")
+  Map<String, Object> local(@RequestBody JsonNode request) {
+    transactions.executeWithoutResult(status -> worker.execute(request.get("sql")));
+    return Map.of("outcome", "committed");
   }
 
   @PostMapping("/step")

@@ -14,12 +14,23 @@ import vow.internal.Errors;
 public final class Database {
   public enum Product { POSTGRES, MYSQL, OTHER }
 
-  /** The facts that hold for the life of a connection. The table ID is 0 before the check, and MySQL has no role. */
-  record Session(long tableId, String setting, String role, boolean isSuperuser) {
-    Session withTableId(long id) {
-      return new Session(id, setting, role, isSuperuser);
+  /**
+   * The facts that hold for the life of a connection. The table ID is 0 before the check, and MySQL has no role.
+   *
+   * @param markers null unless a cluster has accepted the connection, and has an agent for it
+   */
+  record Session(long tableId, String setting, String role, boolean isSuperuser, Markers markers) {
+    Session(String setting, String role, boolean isSuperuser) {
+      this(0, setting, role, isSuperuser, null);
+    }
+
+    Session withCheck(long id, Markers found) {
+      return new Session(id, setting, role, isSuperuser, found);
     }
   }
+
+  /** The qualified name of the table of markers, and the first column of this resource's rows for one cluster. */
+  record Markers(long cluster, String table, String scope) {}
 
   /**
    * The settings of a branch.

@@ -23,7 +23,7 @@ record DatabaseCheck(Coordinator coordinator, String resource, boolean mayWait) 
   }
 
   /** Unless the result {@code isFinal}, it holds for only one branch. */
-  record Result(long tableId, boolean isFinal) {}
+  record Result(long cluster, long tableId, boolean isFinal) {}
 
   interface IdentityReader {
     Identity read(long cluster) throws SQLException;
@@ -36,9 +36,10 @@ record DatabaseCheck(Coordinator coordinator, String resource, boolean mayWait) 
     Response first = send(request);
 
     // Read only now, because an earlier position would look like that of a copy.
-    Identity found = reader.read(first.body().path("cluster_id").asLong());
+    long cluster = first.body().path("cluster_id").asLong();
+    Identity found = reader.read(cluster);
     if (found.tableId() == 0 || first.isNotFound()) {
-      return new Result(found.tableId(), found.tableId() != 0); // An agent may still create a missing ID.
+      return new Result(cluster, found.tableId(), found.tableId() != 0); // An agent may still create a missing ID.
     }
 
     // The position of a demoted primary has stopped, so the cluster would report a copy. A new connection may reach
@@ -58,7 +59,7 @@ record DatabaseCheck(Coordinator coordinator, String resource, boolean mayWait) 
     if (second.body().has("wrong_role")) {
       throw Errors.ROLE_REJECTED.with(resource, second.text("wrong_role"));
     }
-    return new Result(found.tableId(), !second.body().path("is_provisional").asBoolean());
+    return new Result(cluster, found.tableId(), !second.body().path("is_provisional").asBoolean());
   }
 
   private Response send(ObjectNode body) {

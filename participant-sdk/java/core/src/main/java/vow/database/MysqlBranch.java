@@ -18,6 +18,7 @@ final class MysqlBranch extends XaBranch {
       + LOCK_TIMEOUT_SECONDS + ", SESSION lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS + ", @vow_session = 1";
   private static final String RESTORE_SETTINGS = "SET SESSION autocommit = @vow_autocommit, "
       + "innodb_lock_wait_timeout = @vow_row_lock_timeout, lock_wait_timeout = @vow_lock_timeout, @vow_session = NULL";
+  private static final String SELECT_BRIEFLY = "select /*+ SET_VAR(lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS + ") */";
   private static final String ROLLBACK = "ROLLBACK AND NO CHAIN NO RELEASE";
 
   private boolean hasChangedSettings;
@@ -47,20 +48,39 @@ final class MysqlBranch extends XaBranch {
   @Override
   Database.Session readSession() throws SQLException {
     List<String> row = queryRow("SHOW SESSION VARIABLES LIKE 'xa_detach_on_prepare'");
-    return new Database.Session(0, row.isEmpty() ? null : row.get(1), "", false);
+    return new Database.Session(row.isEmpty() ? null : row.get(1), "", false);
   }
 
   @Override
   Identity readIdentity(long cluster) throws SQLException {
     try {
-      String select = "select /*+ SET_VAR(lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS + ") */";
-      return queryIdentity(select, "not @@global.read_only", cluster);
+      return queryIdentity(SELECT_BRIEFLY, "not @@global.read_only", cluster);
     } catch (SQLException error) {
       if (number(error) != 1146) {
         throw error;
       }
       return Identity.NONE; // No agent has created the table.
     }
+  }
+
+  @Override
+  Database.Markers readMarkers(long cluster) throws SQLException {
+    List<String> row;
+    try {
+      row = queryRow(SELECT_BRIEFLY + " scope, database()" + fromRegistration(database.table("vow_resource"), cluster));
+    } catch (SQLException error) {
+      if (number(error) != 1142 && number(error) != 1146) {
+        throw error;
+      }
+      return null; // The privilege or the table is missing.
+    }
+    if (row.isEmpty()) {
+      return null;
+    }
+
+    String table = database.table("vow_xa");
+    String qualified = table.contains(".") ? table : "`" + row.get(1).replace("`", "``") + "`." + table;
+    return new Database.Markers(cluster, qualified, row.get(0));
   }
 
   @Override

@@ -67,7 +67,7 @@ final class PostgresBranch extends XaBranch {
         + "from pg_catalog.pg_roles where rolname = current_user");
 
     String durability = row.get(0).equals("remote_apply") ? "remote_apply" : "on";
-    return new Database.Session(0, durability, row.get(1), row.get(2).equals("true"));
+    return new Database.Session(durability, row.get(1), row.get(2).equals("true"));
   }
 
   @Override
@@ -80,6 +80,20 @@ final class PostgresBranch extends XaBranch {
 
     execute(LIMIT_LOCK_WAITS);
     return queryIdentity("select", IS_WRITABLE, cluster);
+  }
+
+  @Override
+  Database.Markers readMarkers(long cluster) throws SQLException {
+    List<String> schema = queryRow("select relnamespace::pg_catalog.regnamespace::text from pg_catalog.pg_class "
+        + "where oid = pg_catalog.to_regclass('" + database.table("vow_resource") + "') "
+        + "and pg_catalog.has_table_privilege(oid, 'select')");
+    if (schema.isEmpty()) {
+      return null;
+    }
+
+    execute(LIMIT_LOCK_WAITS);
+    List<String> row = queryRow("select scope" + fromRegistration(schema.get(0) + ".vow_resource", cluster));
+    return row.isEmpty() ? null : new Database.Markers(cluster, schema.get(0) + ".vow_xa", row.get(0));
   }
 
   @Override

@@ -162,6 +162,9 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
   /** Queries the table ID and the position. It fails instead of waiting for a locked table. */
   abstract Identity readIdentity(long cluster) throws SQLException;
 
+  /** Queries the agent's row for the resource. Returns null if it is missing or unreadable. */
+  abstract Database.Markers readMarkers(long cluster) throws SQLException;
+
   /** Checks the connection, unless the cluster has already accepted it. */
   final void loadSession() throws SQLException {
     session = database.sessions.get(connection.unwrap(Connection.class));
@@ -178,6 +181,7 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
         endQueries();
         return identity;
       });
+      endQueries();
     } catch (VowException error) {
       // Work without an xid may commit locally, which needs neither the coordinator nor an agent.
       boolean isWrongDatabase = List.of(Errors.DATABASE_REJECTED.code(), Errors.TRANSIENT.code()).contains(error.code());
@@ -200,12 +204,23 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
     return new Identity(Long.parseLong(row.get(0)), Long.parseLong(row.get(1)), row.get(2).equals("1"));
   }
 
+  /** Returns the end of a query for the agent's row of the resource. */
+  final String fromRegistration(String table, long cluster) {
+    return " from " + table + " where name = '" + database.name() + "' and cluster_id = " + cluster + " limit 1";
+  }
+
   /** Returns the insert of the marker. It fails where no agent has registered the resource. */
   final String insertMarker(String nonce) {
-    String scope = "select scope from " + database.table("vow_resource") + " where name = '" + database.name()
-        + "' and cluster_id = " + Names.cluster(xid) + " limit 1";
-    return "insert into " + database.table("vow_xa") + " values ((" + scope + "), " + Names.deadlineMillis(xid)
-        + ", '" + xid + "', '" + preparation.branch() + "', " + nonce + ", 0)";
+    long cluster = Names.cluster(xid);
+    Database.Markers markers = session.markers();
+
+    // The subquery costs the server almost as much as the insert, so it serves only a connection that lacks the scope.
+    if (markers == null || markers.cluster() != cluster) {
+      String scope = "(select scope" + fromRegistration(database.table("vow_resource"), cluster) + ")";
+      markers = new Database.Markers(cluster, database.table("vow_xa"), scope);
+    }
+    return "insert into " + markers.table() + " values (" + markers.scope() + ", " + Names.deadlineMillis(xid) + ", '"
+        + xid + "', '" + preparation.branch() + "', " + nonce + ", 0)";
   }
 
   final String preparedName() {
@@ -229,7 +244,7 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
     var check = new DatabaseCheck(database.coordinator, database.name(), xid != null);
     DatabaseCheck.Result result = check.run(session, reader);
 
-    session = session.withTableId(result.tableId());
+    session = session.withCheck(result.tableId(), result.isFinal() ? readMarkers(result.cluster()) : null);
     if (result.isFinal()) {
       database.sessions.put(connection.unwrap(Connection.class), session);
     }

@@ -128,6 +128,7 @@ public final class Coordinator {
       return response;
     }
 
+    request.hasFailed = true;
     route.compareAndSet(position, (position + 1) % routeCount()); // Otherwise another caller has moved on.
 
     // A commit waits for a frozen leader for longer than the coordinator timeout. If that time counted as an outage,

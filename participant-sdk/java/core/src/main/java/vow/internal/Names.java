@@ -21,6 +21,7 @@ public final class Names {
   public static final Pattern XID = Pattern.compile("[0-9a-v]{40}");
   public static final Pattern RESOURCE = Pattern.compile("[A-Za-z0-9._-]{1,64}");
 
+  static final long MAX_SEQUENCE = (1L << 28) - 1;
   private static final long MAX_NONCE = (1L << 40) - 1;
   private static final Pattern CONTEXT = Pattern.compile("1\\.(" + XID + ")\\.([0-9a-f]{16})(\\..*)?");
   private static final Pattern PREPARATION = Pattern.compile("1\\.([0-9a-z_-]{1,10})\\.([0-9]{1,13})");
@@ -44,6 +45,19 @@ public final class Names {
 
   private Names() {}
 
+  /** Returns the xid with these fields. It has only the low bits of the session's ID. */
+  public static String xid(
+      long cluster, long term, long beginMillis, long timeoutSeconds, long epoch, long session, long sequence) {
+    // Each group of fields has a multiple of five bits, and so fills whole digits.
+    return digits(cluster << 28 | term, 12) + digits(beginMillis << 18 | timeoutSeconds, 12)
+        + digits(epoch << 16 | (session & MAX_SEQUENCE) >> 12, 8) + digits((session & 0xfff) << 28 | sequence, 8);
+  }
+
+  private static String digits(long number, int count) {
+    String digits = Long.toString(number, 32);
+    return "0".repeat(count - digits.length()) + digits;
+  }
+
   public static long cluster(String xid) {
     return Long.parseLong(xid, 0, 7, 32) / 8;
   }
@@ -65,7 +79,7 @@ public final class Names {
   }
 
   public static String preparedName(String xid, Preparation preparation) {
-    return "vow." + xid + "." + preparation.branch() + "." + eightDigits(preparation.nonce());
+    return "vow." + xid + "." + preparation.branch() + "." + digits(preparation.nonce(), 8);
   }
 
   public static long randomNonce() {
@@ -119,7 +133,7 @@ public final class Names {
       return Optional.empty();
     }
 
-    String branch = "-_" + eightDigits(Long.parseLong(sha256(match.group(1)), 0, 10, 16));
+    String branch = "-_" + digits(Long.parseLong(sha256(match.group(1)), 0, 10, 16), 8);
     int generation = match.group(5) == null ? 0 : Integer.parseInt(match.group(5));
     return Optional.of(new Step(match.group(2), branch, match.group(3), match.group(4) != null, generation));
   }
@@ -136,11 +150,6 @@ public final class Names {
       end--;
     }
     return new String(bytes, 0, end, UTF_8);
-  }
-
-  private static String eightDigits(long number) {
-    String digits = Long.toString(number, 32);
-    return "0".repeat(8 - digits.length()) + digits;
   }
 
   private static String sha256(String text) {

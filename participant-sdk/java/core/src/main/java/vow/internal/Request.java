@@ -10,6 +10,7 @@ public final class Request {
   final ObjectNode body; // null except for POST
   final Duration wait; // for which the node may hold the request
   int attemptsInDoubt;
+  volatile boolean hasFailed; // An attempt has had no response.
   String lastFailure = "no node has responded";
 
   private Request(String method, String path, ObjectNode body, Duration wait) {

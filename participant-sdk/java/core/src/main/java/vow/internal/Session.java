@@ -6,16 +6,36 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
 import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicLong;
 import vow.internal.Response.Verdict;
 
 /**
  * A session with the coordinator, whose thread polls for the commands on shared branches. It announces no resource, so
  * it gets no other command. A failed poll does not end it, because a successor would not get the commands for its
- * branches.
+ * branches. It also issues xids, and its expiry tells the leader that this process has died.
  */
 public final class Session {
   private static final Duration POLL_WAIT = Duration.ofSeconds(1);
   private static final Duration EXPIRY = Duration.ofSeconds(10);
+  /** The time from the start of a successful poll for which the session counts as alive. The next one ends 2 s after it. */
+  private static final Duration FRESH_TIME = Duration.ofMillis(2500);
+
+  /**
+   * The time until which a response shows that the session is alive. It counts from the request, because the response may
+   * have waited in a socket while the process was frozen. The monotonic clock may then stand still too.
+   */
+  public record Freshness(Deadline until, long untilWallMillis) {
+    public static Freshness ofNextRequest() {
+      return new Freshness(Deadline.after(FRESH_TIME), System.currentTimeMillis() + FRESH_TIME.toMillis());
+    }
+
+    boolean hasEnded() {
+      return until.hasPassed() || System.currentTimeMillis() >= untilWallMillis;
+    }
+  }
+
+  /** The state of the leader. {@code clockOffsetMillis} is its clock, less the monotonic one. */
+  private record Observation(Freshness freshness, long epoch, long clockOffsetMillis) {}
 
   public record Command(String action, String xid, String branch, long nonce, String resource) {}
 
@@ -34,11 +54,16 @@ public final class Session {
   private final String id;
   private final Listener listener;
   private final Executor executor;
+  private final JsonNode opened;
+  private final AtomicLong sequence = new AtomicLong();
+  private volatile Observation latest;
+  private volatile Request currentPoll; // null before the first
   private volatile boolean isClosed;
 
-  private Session(Coordinator coordinator, String id, Listener listener, Executor executor) {
+  private Session(Coordinator coordinator, JsonNode opened, Listener listener, Executor executor) {
     this.coordinator = coordinator;
-    this.id = id;
+    this.id = opened.path("session").asText();
+    this.opened = opened;
     this.listener = listener;
     this.executor = executor;
   }
@@ -51,13 +76,17 @@ public final class Session {
     return Names.truncate(name.isEmpty() ? defaultName : name, 256);
   }
 
-  public static Request openRequest() {
-    return Request.post("/v1/sessions", Json.object().put("process", processName()));
+  /** A session is optional if it only saves time. The leader may then reject it for lack of capacity. */
+  public static Request openRequest(boolean isOptional) {
+    ObjectNode body = Json.object().put("process", processName());
+    return Request.post("/v1/sessions", isOptional ? body.put("is_optional", true) : body);
   }
 
   /** Begins to poll the session that {@link #openRequest} has opened. */
-  public static Session start(Coordinator coordinator, Response opened, Listener listener, Executor executor) {
-    var session = new Session(coordinator, opened.text("session"), listener, executor);
+  public static Session start(
+      Coordinator coordinator, Response opened, Freshness freshness, Listener listener, Executor executor) {
+    var session = new Session(coordinator, opened.body(), listener, executor);
+    session.observe(opened, freshness);
 
     // An older leader would commit a branch that no agent can finish.
     if (!opened.body().path("supports_stateless_sharing").asBoolean()) {
@@ -73,6 +102,25 @@ public final class Session {
     return id;
   }
 
+  /** Returns whether the leader has just confirmed the session, and supports late votes. */
+  public boolean isFresh() {
+    Request poll = currentPoll;
+    boolean hasFailed = isClosed || poll != null && poll.hasFailed;
+    return !hasFailed && !latest.freshness().hasEnded() && opened.path("supports_late_votes").asBoolean();
+  }
+
+  /** Returns a new xid, or null if the leader might reject it. */
+  public String newXid(int timeoutSeconds) {
+    long number = sequence.incrementAndGet();
+    if (!isFresh() || timeoutSeconds > opened.path("max_timeout_s").asLong() || number > Names.MAX_SEQUENCE) {
+      return null;
+    }
+
+    Observation leader = latest;
+    return Names.xid(opened.path("cluster_id").asLong(), opened.path("term").asLong(),
+        monotonicMillis() + leader.clockOffsetMillis(), timeoutSeconds, leader.epoch(), Long.parseLong(id), number);
+  }
+
   /** Ends the session. If the request is lost, the session expires. */
   public void close() {
     isClosed = true;
@@ -83,12 +131,16 @@ public final class Session {
     try {
       while (!isClosed) {
         Request request = Request.post(path("/poll"), Json.object().put("wait_ms", POLL_WAIT.toMillis()));
+        Freshness freshness = Freshness.ofNextRequest();
+        currentPoll = request;
+
         Response response =
             coordinator.send(request, Deadline.after(EXPIRY), result -> result.verdict() != Verdict.OVERLOADED);
         if (response.verdict() == Verdict.NO_RESPONSE || response.verdict().isRejection()) {
           return;
         }
 
+        observe(response, freshness);
         response.body().path("commands").forEach(command -> executor.execute(() -> executeAndReport(command)));
         if (listener.retireIfIdle(this)) {
           close();
@@ -99,6 +151,17 @@ public final class Session {
         listener.onLost(this);
       }
     }
+  }
+
+  /** The estimate of the leader's clock never goes back, because a delayed response shows an earlier time. */
+  private void observe(Response response, Freshness freshness) {
+    long offset = response.body().path("clock_ms").asLong() - monotonicMillis();
+    long epoch = response.body().path("epoch").asLong();
+    latest = new Observation(freshness, epoch, latest == null ? offset : Math.max(offset, latest.clockOffsetMillis()));
+  }
+
+  private static long monotonicMillis() {
+    return Math.floorDiv(System.nanoTime(), 1_000_000);
   }
 
   private void executeAndReport(JsonNode fields) {

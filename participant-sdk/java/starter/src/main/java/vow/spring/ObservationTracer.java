@@ -48,6 +48,12 @@ final class ObservationTracer implements Tracer {
     return traceparent.get().get();
   }
 
+  @Override
+  public Runnable propagate(Runnable task) {
+    Observation current = registry.get().getCurrentObservation();
+    return current == null ? task : () -> current.scoped(task);
+  }
+
   private static void tag(Observation observation, String span, Map<String, String> attributes) {
     attributes.forEach((key, value) -> {
       // The name of a served request has its path.

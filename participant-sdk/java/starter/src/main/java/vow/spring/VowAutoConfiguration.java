@@ -21,6 +21,7 @@ import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.bind.handler.NoUnboundElementsBindHandler;
 import org.springframework.boot.context.properties.source.UnboundElementsSourceFilter;
 import org.springframework.boot.ssl.SslBundles;
+import org.springframework.context.Lifecycle;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
 import org.springframework.context.annotation.Role;
@@ -105,6 +106,25 @@ public class VowAutoConfiguration {
       ReflectionUtils.invokeMethod(customize, customizers, manager);
     }
     return manager;
+  }
+
+  /** Spring stops this bean after the web server, and before it closes any pool. */
+  @Bean
+  Lifecycle vowPendingVotes(Vow vow) {
+    return new Lifecycle() {
+      @Override
+      public void start() {}
+
+      @Override
+      public void stop() {
+        vow.awaitPendingVotes();
+      }
+
+      @Override
+      public boolean isRunning() {
+        return true;
+      }
+    };
   }
 
   @Bean

@@ -25,8 +25,8 @@ import vow.internal.Errors;
  * @param trustedHeader Header that proves that a caller may send a transaction or a saga step, as "NAME: VALUE".
  * @param callHeader Header to add to each call in a transaction, as "NAME: VALUE".
  * @param allowUnused Path patterns whose handlers may succeed in a transaction without using it.
- * @param share Whether this service keeps a branch open for later calls, if its caller asks for that.
- * @param unsharedPaths Path patterns whose handlers decline to do that.
+ * @param share Whether this service keeps running after a response, and so can share a branch or prepare it later.
+ * @param unsharedPaths Path patterns whose handlers do neither.
  * @param service Name that the instances of this service have in common. The default is spring.application.name.
  * @param instanceUrl Address at which the other instances reach this one. The default is that of each connection.
  * @param steps Path patterns of HTTP saga steps, by resource name. Needed only with several resources.

@@ -1,0 +1,141 @@
+package vow
+
+// This file lets a called service respond before it prepares. The leader must know each branch before the caller can
+// request the commit. So a branch enlists its nonce together with its first write, and the service responds first only
+// if every enlistment was accepted. Otherwise it prepares first, and sends the same vote.
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"vow.invalid/vow/internal/session"
+	"vow.invalid/vow/internal/wire"
+)
+
+// maxPendingVotes is the number at which a process is saturated. It then gains no time by responding first, and saves
+// the enlistment.
+const maxPendingVotes = 8
+
+// pendingVotes has an element for each prepare that follows its response.
+type pendingVotes chan struct{}
+
+func (p pendingVotes) reserve() bool {
+	select {
+	case p <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// drain waits for the pending votes, and admits no further one.
+func (p pendingVotes) drain(timeout time.Duration) {
+	expired := time.After(timeout)
+	for range cap(p) {
+		select {
+		case p <- struct{}{}:
+		case <-expired:
+			return
+		}
+	}
+}
+
+// enlistNonce sends the enlistment if the branch could vote late. It does not wait for the response.
+func (t *transaction) enlistNonce(b *branch) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	// A caller without a mode would retry every refusal. A mistake in the configuration should fail the response.
+	p := t.process
+	isAllowed := t.service.hasMode && t.service.share != ShareNever && !t.registered && t.state == working
+	if !isAllowed || !b.resource.hasAcceptedVote.Load() || len(p.pendingVotes) == maxPendingVotes {
+		return
+	}
+
+	s := p.cluster.Current()
+	if s == nil || !s.SupportsLateVotes {
+		return
+	}
+
+	request := session.Request{
+		Path: "/v1/transactions/" + t.xid + "/enlistments",
+		Body: wire.Object{"branch": b.Branch, "nonce": b.Nonce, "resource": b.resource.name, "session": s.ID},
+	}
+	acceptance := make(chan bool, 1)
+	go func() {
+		var v wire.Verdict
+		err := p.cluster.CallOn(p.ctx, s, request, &v)
+		acceptance <- err == nil && v.Verdict == "accepted"
+	}()
+	b.isEnlisted = sync.OnceValue(func() bool { return <-acceptance })
+}
+
+// awaitEnlistment reports whether the leader has accepted the branch's nonce. The work must have stopped.
+func (b *branch) awaitEnlistment() bool { return b.isEnlisted != nil && b.isEnlisted() }
+
+// reserveLateVote reports whether the service may respond now. If so, it must call voteLate.
+func (t *transaction) reserveLateVote() bool {
+	mustVoteFirst := func(b *branch) bool { return !b.awaitEnlistment() }
+	isReady := len(t.branches) > 0 && len(t.service.shared) == 0 && !slices.ContainsFunc(t.branches, mustVoteFirst)
+
+	// An inner route may have declined after the first write.
+	return isReady && t.service.share != ShareNever && t.process.pendingVotes.reserve()
+}
+
+// voteLate runs after the response, so a failure can reach the caller only through the coordinator.
+func (t *transaction) voteLate(ctx context.Context) {
+	defer func() { <-t.process.pendingVotes }()
+
+	// The request's context ends with the response.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(t.process.ctx, cancel)()
+
+	err := t.prepareAndDecide(ctx, t.vote)
+	t.releaseBranches(ctx, err)
+
+	isRolledBackByLeader := t.state.mayHaveVoted() && errors.Is(err, ErrRolledBack)
+	if err != nil && !isRolledBackByLeader {
+		t.refuseLate(ctx, t.explain(err))
+	}
+	t.finishServing(ctx, err == nil)
+}
+
+// refuseLate fails the caller's commit with this error.
+func (t *transaction) refuseLate(ctx context.Context, cause error) {
+	refusal := wire.NewRefusal(cause)
+	level := slog.LevelWarn
+	if refusal.Retryable {
+		level = slog.LevelDebug
+	}
+	t.process.log.Log(ctx, level, "a request has responded, but fails the commit",
+		"name", t.name, "xid", t.xid, "error", cause)
+
+	ctx, cancel := context.WithDeadline(ctx, t.deadline.Add(session.CallTimeout))
+	defer cancel()
+
+	// One refusal fails the commit. Without it, the deadline does.
+	ballot := t.branches[0].preparedVote()
+	ballot.Kind = "refused"
+	ballot.Error = refusal
+	_, _ = t.process.cluster.SendVote(ctx, t.xid, ballot)
+}
+
+// withdrawNonces lets the caller commit without the branches, after the request has failed with an expected error.
+func (t *transaction) withdrawNonces(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), session.CallTimeout)
+	defer cancel()
+
+	for _, b := range t.branches {
+		if b.awaitEnlistment() {
+			// If the withdrawal is lost, the commit fails because it omits the branch.
+			ballot := b.preparedVote()
+			ballot.Kind = "withdrawn"
+			_, _ = t.process.cluster.SendVote(ctx, t.xid, ballot)
+		}
+	}
+}

@@ -1,0 +1,50 @@
+"""An initiator and the services that it calls in turn, on a network with a delay. It serves to measure latency."""
+from concurrent.futures import ThreadPoolExecutor
+
+from agent import Agent
+from conformance.calls import in_sequence
+from conformance.program import Database, Program
+
+# As in an application, recovery scans are rare.
+ENVIRONMENT = {"BANK_RECOVERY_MS": "10000", "BANK_XA_ONLY": "1"}
+
+
+class Fleet:
+    """`route` maps the port of a server to that of a proxy which delays its traffic. Each program has a database."""
+
+    def __init__(self, sandbox, sdk, cluster, server, size, route):
+        databases = [Database(server) for _ in range(1 + size)]
+        if sdk.is_stateless:
+            start_agent(sandbox, cluster, databases, route)
+
+        def start(database):
+            return Program(sandbox, sdk, cluster, database, ENVIRONMENT, is_proxied=False, route=route)
+
+        with ThreadPoolExecutor(2) as pool:
+            self.initiator, *self.services = pool.map(start, databases)
+
+    def request(self, count, account=0):
+        """Returns the body for /run of a transaction in which `count` services update one row each."""
+        return as_request(service.call({"xa": [deposit(account)]}) for service in self.services[:count])
+
+    def plain_request(self, count, account=0):
+        """Returns the same with a local transaction in each service. The SDKs send no context to `localhost`."""
+        urls = [service.url.replace("127.0.0.1", "localhost").replace("/serve", "/local") for service in self.services]
+        return as_request({"url": url, "work": {"sql": [deposit(account)]}} for url in urls[:count])
+
+
+def start_agent(sandbox, cluster, databases, route):
+    [node] = cluster.nodes
+    port = databases[0].server.port
+    urls = {database.name: database.url.replace(f":{port}/", f":{route(port)}/") for database in databases}
+
+    endpoint = f"127.0.0.1:{route(node.ports['client.listen'])}"
+    Agent(sandbox, cluster, urls, environment={"VOW_ENDPOINTS": endpoint}).wait_until_serving()
+
+
+def deposit(account):
+    return f"UPDATE account SET balance = balance + 1 WHERE id = {account}"
+
+
+def as_request(calls):
+    return {"work": in_sequence(*calls), "timeout_ms": 60_000}
