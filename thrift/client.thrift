@@ -190,7 +190,7 @@ enum VoteKind {
   prepared = 1,
   read_only = 2,
   refused = 3,
-  /** The request of a branch that was enlisted with its nonce has failed, and the commit need not list the branch. */
+  /** The request of a branch that was enlisted with its nonce has failed, so the commit must not list the branch. */
   withdrawn = 4,
 }
 
@@ -540,7 +540,7 @@ struct OpenSessionRequest {
    * counts the process as an instance.
    */
   7: optional list<i32> superseded_incarnations (count = "1000"),
-  /** True if the session only saves round trips. The leader rejects it once half of its capacity is in use. */
+  /** True if the session only saves round trips. The leader rejects it long before it reaches its limits. */
   8: optional bool is_optional,
   /** Set if the process serves branches of registered transactions. */
   30: optional RegisteredParticipant participant,

@@ -67,9 +67,11 @@ services::DeliveryOptions delivery_options(const ServeConfig& config, std::size_
   delivery.max_in_flight = config.delivery.max_in_flight;
   delivery.max_backlog = max_undelivered / 2;
 
-  // The poll of each session occupies a connection, and only three quarters of those may wait.
+  // Optional sessions get half of what one principal may use. That is half of the sessions, and the three quarters of
+  // the connections that may wait for a poll.
+  const std::size_t max_own_sessions = config.sessions.max_sessions / 2;
   const std::size_t max_waiting_calls = config.http.max_connections * 3 / 4;
-  delivery.max_optional_sessions = std::min<std::size_t>(config.sessions.max_sessions, max_waiting_calls) / 2;
+  delivery.max_optional_sessions = std::min(max_own_sessions, max_waiting_calls) / 2;
 
   delivery.policy = parse_policy(config.delivery.default_policy);
   for (const auto& [resource, policy] : config.delivery.resource_policies)

@@ -125,17 +125,20 @@ func (t *transaction) refuseLate(ctx context.Context, cause error) {
 	_, _ = t.process.cluster.SendVote(ctx, t.xid, ballot)
 }
 
-// withdrawNonces lets the caller commit without the branches, after the request has failed with an expected error.
+// withdrawNonces lets the caller commit without the branches, after the request has failed without a vote.
 func (t *transaction) withdrawNonces(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), session.CallTimeout)
-	defer cancel()
-
 	for _, b := range t.branches {
-		if b.awaitEnlistment() {
-			// If the withdrawal is lost, the commit fails because it omits the branch.
-			ballot := b.preparedVote()
-			ballot.Kind = "withdrawn"
-			_, _ = t.process.cluster.SendVote(ctx, t.xid, ballot)
+		if b.isEnlisted == nil {
+			continue
 		}
+
+		// The withdrawal must not overtake the enlistment, which may have been accepted even without a response.
+		b.awaitEnlistment()
+		ballot := b.preparedVote()
+		ballot.Kind = "withdrawn"
+
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), session.CallTimeout)
+		_, _ = t.process.cluster.SendVote(limited, t.xid, ballot)
+		cancel()
 	}
 }

@@ -242,11 +242,11 @@ func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Co
 		return err
 	}
 	failure := t.run(ctx, "vow.serve", in.Header("traceparent"), handle, t.vote)
+	if failure != nil && !t.state.mayHaveVoted() {
+		t.withdrawNonces(ctx)
+	}
 	if failure != nil && !t.isCleanRejection(failure) {
 		return nil, failure
-	}
-	if failure != nil {
-		t.withdrawNonces(ctx)
 	}
 
 	branches, sharedUses, err := t.handOverShared(ctx, failure == nil)

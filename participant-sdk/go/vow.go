@@ -30,16 +30,16 @@ func NewClient(config Config) (*Client, error) {
 
 	workers := async.NewGroup()
 	p := &process{
-		tracing:  tracing{config.Tracer},
-		id:       fmt.Sprintf("%016x", rand.Uint64()),
-		config:   config,
-		log:      config.Logger.With("component", "vow"),
-		workers:  workers,
-		ctx:      workers.Context(),
+		tracing:      tracing{config.Tracer},
+		id:           fmt.Sprintf("%016x", rand.Uint64()),
+		config:       config,
+		log:          config.Logger.With("component", "vow"),
+		workers:      workers,
+		ctx:          workers.Context(),
 		pendingVotes: make(pendingVotes, maxPendingVotes),
-		branches: branchTable{inUse: map[string]func(){}},
-		steps:    map[string]func(*wire.Command){},
-		sagas:    map[string]func(*session.Session, *wire.Command){},
+		branches:     branchTable{inUse: map[string]func(){}},
+		steps:        map[string]func(*wire.Command){},
+		sagas:        map[string]func(*session.Session, *wire.Command){},
 	}
 	c := &Client{
 		process:   p,

@@ -393,7 +393,7 @@ class EndpointCheck {
            });
   }
 
-  // A service may prepare its branches only after its response.
+  // The services that this one has called may prepare their branches only after their responses.
   [[nodiscard]] FoundBranches await_branches(const std::string& xid, const ServiceResponse& response) const {
     const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(2);
 

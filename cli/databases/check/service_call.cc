@@ -85,8 +85,8 @@ ServiceCall::ServiceCall(const Context& context, ServiceRequest request, bool is
     xid_ = coordinator_.call(action, calls::begin_transaction, begin)->xid;
   }
 
+  // Without a call mode, the service prepares before it responds, so its response shows a failure to do so.
   request_.headers.emplace_back(context_header, fmt::format("1.{}.{}", xid_, first_call_path));
-  request_.headers.emplace_back(calls_header, "single");
   request_.headers.emplace_back(resources_header, "1");
   request_.headers.emplace_back("Cache-Control", "no-cache, no-store");
   if (is_registered) request_.headers.emplace_back("TX_XID", xid_);

@@ -307,7 +307,7 @@ class TypedCall final : public Call {
       }
       if (result.verdict == txn::Verdict::overloaded) explain_overload(coordinator, index);
 
-      // The error may quote the application's data, so only the initiator gets it.
+      // The error may quote the application's data, so no other participant gets it.
       if constexpr (std::is_same_v<Request, services::CommitRequest>) {
         const bool is_refused = result.reason == txn::Reason::vote_refused;
         if (is_refused && !explain_refusal(coordinator, index, exchanges_[index].request.xid)) return;

@@ -31,7 +31,7 @@ struct DeliveryOptions {
   std::uint32_t max_voter_failures = 3;  // before other instances are tried
   std::size_t max_stuck = 20;            // prepared branches of a resource, before its votes are rejected
   std::uint64_t hedge_after_ms = 200;    // before an agent's command goes to another instance too
-  std::size_t max_optional_sessions = 5'000;  // open sessions of any kind, before an optional one is rejected
+  std::size_t max_optional_sessions = 2'500;  // open sessions of any kind, before an optional one is rejected
   std::size_t max_error_size = 500;
   // Maximum number of commands and resources to process in each phase of a loop iteration.
   std::size_t work_budget = 5'000;

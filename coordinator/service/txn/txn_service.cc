@@ -34,6 +34,9 @@ OutcomeCallback confirm_leadership(node::Node& node, OutcomeCallback done) {
   });
 }
 
+// Orders the errors by the time at which they expire.
+std::pair<std::uint64_t, txn::Xid> refusal_key(const txn::Xid& xid) { return {xid.deadline_ms(), xid}; }
+
 void default_to_call_trace(std::string& traceparent, const OutcomeCallback& done) {
   if (traceparent.empty() && done.context() != nullptr) traceparent = done.context()->trace.parent;
 }
@@ -127,7 +130,7 @@ txn::Response TxnService::finish_response(const txn::Xid& xid, const txn::Respon
 txn::Response TxnService::enlist(const txn::Enlistment& enlistment) {
   if (enlistment.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
 
-  // Only the expiry of its session shows that a late vote will never come.
+  // Only the end of its session shows that a late vote will never come.
   const bool has_session = leader_.delivery.has_session(leader_.local_session(enlistment.session));
   if (!enlistment.nonce.is_zero() && !has_session && is_open(enlistment.xid))
     return {txn::Verdict::invalid, txn::Reason::unknown_session};
@@ -144,7 +147,7 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
 
   // An enlisted branch has been admitted already, and its service may no longer be able to fail the request.
   const bool is_prepared = vote.vote_kind == txn::VoteKind::prepared;
-  if (is_prepared && is_overloaded(vote.xid, vote.resource) && !is_awaited(vote))
+  if (is_prepared && is_overloaded(vote.xid, vote.resource) && find_awaited(vote) == nullptr)
     return finish_response(vote.xid, backlog_full);
 
   // A repeated commit repeats its votes, which keep their response even if the agent has died since.
@@ -160,43 +163,58 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
                            table_.rollback(vote.xid, leader_.clock_ms(), txn::Reason::resource_unserved));
   }
 
-  const bool has_error = vote.vote_kind == txn::VoteKind::refused && vote.error && is_awaited(vote);
-  if (has_error) save_refusal(vote);
+  if (vote.vote_kind == txn::VoteKind::refused && vote.error) save_refusal(vote);
   return finish_response(vote.xid, table_.vote(vote, leader_.clock_ms()));
 }
 
-bool TxnService::is_awaited(const txn::Vote& vote) const {
+const txn::OpenBranch* TxnService::find_awaited(const txn::Vote& vote) const {
   const txn::Transaction* const transaction = table_.find(vote.xid);
-  if (transaction == nullptr) return false;
-  if (transaction->state != txn::State::open && transaction->state != txn::State::preparing) return false;
+  if (transaction == nullptr) return nullptr;
+  if (transaction->state != txn::State::open && transaction->state != txn::State::preparing) return nullptr;
 
   // A shared branch has no nonce until it votes.
-  return std::ranges::any_of(transaction->branches, [&](const txn::OpenBranch& branch) {
+  const auto found = std::ranges::find_if(transaction->branches, [&](const txn::OpenBranch& branch) {
     const bool is_same = branch.votes_late ? branch.preparation == vote.preparation
                                            : branch.preparation.branch == vote.preparation.branch;
     return is_same && branch.awaits_vote();
   });
+  return found == transaction->branches.end() ? nullptr : &*found;
 }
 
 // The error only explains the rollback, so a lack of memory drops it instead of failing the vote.
 void TxnService::save_refusal(const txn::Vote& vote) {
   constexpr std::size_t entry_bytes = 384;
+  const txn::OpenBranch* const branch = find_awaited(vote);
+  if (branch == nullptr) return;
 
-  // Of several errors, the initiator needs the one that a retry would meet again.
-  const std::shared_ptr<const txn::Refusal> earlier = find_refusal(vote.xid);
-  if (earlier && !earlier->retryable) return;
-
+  // Charge the service, which could otherwise use up the quota of its caller.
   Ledger& ledger = leader_.ledger;
-  Account* const account = ledger.owner_of(vote.xid.session);
+  Account* const account = ledger.owner_of(txn::session_index(branch->session));
   if (!ledger.fits(ledger.usage(Limit::labels), account)) return ledger.count_rejection(Limit::labels);
 
   const std::size_t bytes = vote.error->message.size() + vote.error->remedy.size() + entry_bytes;
-  refusals_[{vote.xid.deadline_ms(), vote.xid}] = {vote.error, ledger.charge(Limit::labels, account, bytes)};
+  refusals_.emplace(refusal_key(vote.xid), SavedRefusal{branch->preparation, vote.error,
+                                                        ledger.charge(Limit::labels, account, bytes)});
+}
+
+// A commit withdraws the copies of a request that it does not list, so their errors do not explain its outcome.
+void TxnService::drop_unlisted_refusals(const CommitRequest& commit) {
+  auto [saved, end] = refusals_.equal_range(refusal_key(commit.xid));
+  while (saved != end) {
+    const bool is_listed =
+        std::ranges::find(commit.preparations, saved->second.preparation) != commit.preparations.end();
+    saved = is_listed ? std::next(saved) : refusals_.erase(saved);
+  }
 }
 
 std::shared_ptr<const txn::Refusal> TxnService::find_refusal(const txn::Xid& xid) const {
-  const auto found = refusals_.find({xid.deadline_ms(), xid});
-  return found == refusals_.end() ? nullptr : found->second.error;
+  const auto [first, end] = refusals_.equal_range(refusal_key(xid));
+  if (first == end) return nullptr;
+
+  // Of several errors, the initiator needs the one that a retry would meet again.
+  const auto lasting =
+      std::find_if(first, end, [](const auto& saved) { return !saved.second.error->retryable; });
+  return (lasting == end ? first : lasting)->second.error;
 }
 
 bool TxnService::is_new_vote(const txn::Vote& vote) {
@@ -206,10 +224,10 @@ bool TxnService::is_new_vote(const txn::Vote& vote) {
   const txn::Transaction* const transaction = table_.find(vote.xid);
   if (transaction == nullptr) return true;
   if (transaction->state == txn::State::open)
-    return !transaction->includes(vote.preparation) || is_awaited(vote);
+    return !transaction->includes(vote.preparation) || find_awaited(vote) != nullptr;
 
   // After the commit request, only the votes of enlisted branches count.
-  return is_awaited(vote) && !VOW_INJECTED_BUG(shared_vote_unchecked);
+  return find_awaited(vote) != nullptr && !VOW_INJECTED_BUG(shared_vote_unchecked);
 }
 
 void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
@@ -229,6 +247,7 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const bool is_first = is_open_or_new(xid);
   Result<Charge, txn::Response> admitted = is_first ? admission_.admit(commit, table_.find(xid)) : Charge();
   if (!admitted) return done(admitted.error());
+  if (is_first) drop_unlisted_refusals(commit);
 
   const bool involves_saga = !commit.sagas.empty() || commit.step;
   const txn::Response response =
@@ -460,8 +479,10 @@ void TxnService::tick() {
   table_.tick(leader_.clock_ms());
   table_.sweep(leader_.clock_ms(), [this](const txn::OpenBranch& branch) {
     const txn::SessionNumber session = leader_.local_session(branch.session);
-    return leader_.delivery.has_session(session) || closed_at_ms_.contains(session) ||
-           leader_.delivery.is_served(branch.resource, branch.preparation);
+    if (leader_.delivery.has_session(session) || closed_at_ms_.contains(session)) return true;
+
+    // Any instance can execute a command, but a late vote comes only from the process that has the work.
+    return !branch.awaits_late_vote() && leader_.delivery.is_served(branch.resource, branch.preparation);
   });
   waiters_.tick(leader_.monotonic_ms());
 

@@ -137,9 +137,10 @@ class TxnService {
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
   // Returns true if the vote would add a preparation.
   [[nodiscard]] bool is_new_vote(const txn::Vote& vote);
-  // Returns true if the vote is the first of an enlisted branch, in a transaction that can still commit.
-  [[nodiscard]] bool is_awaited(const txn::Vote& vote) const;
+  // Returns the enlisted branch whose first vote this is, if its transaction can still commit.
+  [[nodiscard]] const txn::OpenBranch* find_awaited(const txn::Vote& vote) const;
   void save_refusal(const txn::Vote& vote);
+  void drop_unlisted_refusals(const CommitRequest& commit);
   void save_details(const txn::Xid& xid, RequestDetails&& details);
   void charge_or_drop_labels(const txn::Xid& xid, RequestDetails& details);
   void propose(txn::Decide decide);
@@ -163,10 +164,11 @@ class TxnService {
   // Kept until the rollback finishes or the decision is applied; if is_retained(), until the commit finishes.
   std::unordered_map<txn::Xid, RequestDetails> details_;
   struct SavedRefusal {
+    txn::Preparation preparation;
     std::shared_ptr<const txn::Refusal> error;
     Charge charge;
   };
-  std::map<std::pair<std::uint64_t, txn::Xid>, SavedRefusal> refusals_;  // by deadline
+  std::multimap<std::pair<std::uint64_t, txn::Xid>, SavedRefusal> refusals_;  // by deadline
   Counters counters_;
   DurationHistogram decision_latency_;
   // The session in the xids that begin() creates.

@@ -78,7 +78,10 @@ Response OpenTransactions::commit(const Xid& xid, const std::vector<Preparation>
   if (exceeds_resource_limit(*transaction)) return {Verdict::overloaded, Reason::too_many_resources};
 
   withdraw_unlisted(*transaction, listed);
-  if (has_lost_late_vote(*transaction)) return abort(xid, *transaction, Reason::vote_missing);
+  const auto may_be_alive = [this](const OpenBranch& branch) {
+    return !is_retired(session_index(branch.session));
+  };
+  if (has_lost_late_vote(*transaction, may_be_alive)) return abort(xid, *transaction, Reason::vote_missing);
 
   // Propose the decision, unless enlisted branches must prepare first. In that case the last vote proposes it.
   transaction->involves_saga = involves_saga;

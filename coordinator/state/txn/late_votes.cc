@@ -137,10 +137,9 @@ void OpenTransactions::withdraw_unlisted(Transaction& transaction, const std::ve
   }
 }
 
-bool OpenTransactions::has_lost_late_vote(const Transaction& transaction) const {
-  return std::ranges::any_of(transaction.branches, [this](const OpenBranch& branch) {
-    return branch.awaits_late_vote() && is_retired(session_index(branch.session)) &&
-           !VOW_INJECTED_BUG(lost_late_vote_awaited);
+bool OpenTransactions::has_lost_late_vote(const Transaction& transaction, const IsReachable& is_reachable) {
+  return std::ranges::any_of(transaction.branches, [&](const OpenBranch& branch) {
+    return branch.awaits_late_vote() && !is_reachable(branch) && !VOW_INJECTED_BUG(lost_late_vote_awaited);
   });
 }
 

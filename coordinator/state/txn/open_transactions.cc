@@ -419,7 +419,7 @@ void OpenTransactions::sweep(std::uint64_t now_ms, const IsReachable& is_reachab
     Transaction& transaction = *table_.find(xid);
     const bool is_undecided = transaction.state == State::open || transaction.state == State::preparing;
     if (is_undecided && !is_expired(xid, now_ms)) {
-      // Before its deadline, an undecided transaction is due only if the session of a party is retired.
+      // Before its deadline, an undecided transaction is due only if the session of a party has ended.
       abort(xid, transaction, is_retired(xid.session) ? Reason::session_retired : Reason::vote_missing);
     } else if (transaction.state == State::rolling_back) {
       // Stop waiting for confirmations. The deadline or the watermark now prevents a commit.
@@ -460,7 +460,8 @@ bool OpenTransactions::needs_sweep(const Xid& xid, const Transaction& transactio
     case State::open:
       return is_expired(xid, now_ms) || is_retired(xid.session);
     case State::preparing:
-      return is_expired(xid, now_ms) || is_retired(xid.session) || has_lost_late_vote(transaction);
+      return is_expired(xid, now_ms) || is_retired(xid.session) ||
+             has_lost_late_vote(transaction, is_reachable);
     case State::rolled_back:
       return is_expired(xid, now_ms) || is_below_watermark(xid);
     case State::rolling_back:

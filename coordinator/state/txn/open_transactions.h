@@ -228,7 +228,7 @@ class OpenTransactions {
   // sweep() scans part of the table on each call for cases that tick() misses: distant deadlines, tombstones
   // covered by an abort watermark, and rollbacks long past their deadline that no process can execute. A
   // process that returns with such a branch queries the outcome, which then needs no tombstone. sweep() also
-  // aborts a transaction that has lost a shared branch, or whose commit waits for the late vote of a retired session.
+  // aborts a transaction that has lost a shared branch, or whose commit waits for a late vote that no process can send.
   using IsReachable = std::function<bool(const OpenBranch&)>;
   void sweep(std::uint64_t now_ms, const IsReachable& is_reachable);
   // Records that all sessions of this term up to `last` have been opened.
@@ -354,7 +354,8 @@ class OpenTransactions {
                                                  const std::vector<Preparation>& listed);
   static void withdraw_unlisted(Transaction& transaction, const std::vector<Preparation>& listed);
   // Returns whether the commit waits for a vote of a process that has died.
-  [[nodiscard]] bool has_lost_late_vote(const Transaction& transaction) const;
+  [[nodiscard]] static bool has_lost_late_vote(const Transaction& transaction,
+                                               const IsReachable& is_reachable);
 
   Response abort(const Xid& xid, Transaction& transaction, Reason reason);
   Response decide(const Xid& xid, Transaction& transaction, std::uint64_t now_ms);

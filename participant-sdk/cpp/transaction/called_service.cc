@@ -136,6 +136,7 @@ void CalledService::vote_late() noexcept {
 }
 
 void CalledService::vote_for(const Enlisted& prepared) {
+  has_voted_ = true;
   const LeaderResponse response = requests_.vote(prepared);
   const bool may_count = !has_verdict(response, wire::Verdict::rolled_back);
   if (context_.is_registered && may_count) must_refuse_ = true;
@@ -268,20 +269,23 @@ headers CalledService::hand_over(std::vector<preparation> listed) {
 
 // Failures
 
-std::exception_ptr CalledService::fail_request(std::exception_ptr thrown) {
+std::exception_ptr CalledService::fail_request(const std::exception_ptr& thrown) {
   gate_.close();
-  if (state_ != State::active) return rollback_after(thrown);
+  const std::exception_ptr cause = rollback_after(state_ == State::active ? choose_failure(thrown) : thrown);
+  if (!has_voted_) late_votes_.withdraw();
+  return cause;
+}
 
+std::exception_ptr CalledService::choose_failure(const std::exception_ptr& thrown) {
   try {
     std::rethrow_exception(thrown);
   } catch (service::http_error& response) {
     const std::exception_ptr replacement = capture_exception([&] { fail_with_status(response); });
-    thrown = replacement ? replacement : std::current_exception();
+    return replacement ? replacement : std::current_exception();
   } catch (...) {
     const std::exception_ptr recorded = recorded_error();
-    if (makes_caller_retry(recorded)) thrown = recorded;
+    return makes_caller_retry(recorded) ? recorded : thrown;
   }
-  return rollback_after(thrown);
 }
 
 void CalledService::fail_with_status(service::http_error& response) {
@@ -299,7 +303,6 @@ void CalledService::fail_with_status(service::http_error& response) {
   if (branches_.is_transient(response) || !may_continue_after(response.status())) return;
 
   end_shared_calls(/*keep=*/false);
-  late_votes_.withdraw();
   response.set_headers(hand_over(/*listed=*/{}));
 }
 

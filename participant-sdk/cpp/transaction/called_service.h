@@ -36,7 +36,7 @@ class CalledService final : public Transaction {
   static void start_late_vote(const std::shared_ptr<CalledService>& service);
   // Same as rollback_after(), but lets the caller continue after an expected error, and prefers an error that the
   // handler has caught to the handler's own.
-  [[nodiscard]] std::exception_ptr fail_request(std::exception_ptr thrown);
+  [[nodiscard]] std::exception_ptr fail_request(const std::exception_ptr& thrown);
 
  private:
   void before_call(const Gate::Lock&) override { must_refuse_ = context_.is_registered; }
@@ -53,6 +53,8 @@ class CalledService final : public Transaction {
   // Unless the vote is accepted, ends the transaction and throws.
   void vote_for(const Enlisted& prepared);
   void refuse();
+  // Returns the exception that the caller should see after the handler has thrown this one.
+  [[nodiscard]] std::exception_ptr choose_failure(const std::exception_ptr& thrown);
 
   // Takes the shared branch from earlier calls, or creates it, and records this request in it.
   [[nodiscard]] std::unique_ptr<SharedBranch> take_shared(const BranchPlan& plan, const BeginBranch& begin);
@@ -82,6 +84,7 @@ class CalledService final : public Transaction {
 
   const Sharing sharing_;
   bool may_vote_late_ = false;
+  bool has_voted_ = false;
   bool is_rolled_back_by_leader_ = false;  // the verdict of a vote
   LateVotes late_votes_{context_};
   // Set once a failure must roll back the whole of a registered transaction: the request has made a call or may have

@@ -5,8 +5,12 @@ from agent import Agent
 from conformance.calls import in_sequence
 from conformance.program import Database, Program
 
-# As in an application, recovery scans are rare.
-ENVIRONMENT = {"BANK_RECOVERY_MS": "10000", "BANK_XA_ONLY": "1"}
+ENVIRONMENT = {
+    "BANK_XA_ONLY": "1",
+    "BANK_RECOVERY_MS": "10000",  # As in an application, recovery scans are rare.
+    # HikariCP tests a connection that has been idle for 500 ms, which a long delay would turn into the rule.
+    "JAVA_TOOL_OPTIONS": "-Dcom.zaxxer.hikari.aliveBypassWindowMs=60000",
+}
 
 
 class Fleet:

@@ -73,6 +73,14 @@ def responded(bank, service, work, passes=True, **options):
         yield caller
 
 
+def await_votes(bank, caller):
+    def have_voted():
+        branches = bank.cluster.get(f"/v1/transactions/{caller.xid}")["branches"]
+        return all(branch["voted_ms"] for branch in branches)
+
+    wait_until("all branches have voted", have_voted, timeout=20)
+
+
 @for_each_released_sdk
 class LateVote(CallsTest):
     def assert_still_running(self, future):
@@ -178,6 +186,28 @@ class LateVote(CallsTest):
         self.assertEqual((journal.final(initiator), journal.final(service)), (["kept"], []))
 
     @on_postgres
+    def test_enlistment_is_withdrawn_even_if_its_response_was_lost(self, bank, other, service):
+        warm_up(bank, service)
+        journal, caller = Journal(bank), Caller(bank, calls="single")
+
+        trap = service.trap("after", MESSAGES["enlist"], lambda: False)
+        caller.call(service, "/serve", {"xa": [journal.write("failed")], "status": 404})
+        trap.wait()
+
+        caller.call(other, "/serve", {"xa": [journal.write("kept")]})
+        self.assertEqual(caller.commit(), "committed", caller.outcome)
+        self.assertEqual((journal.final(other), journal.final(service)), (["kept"], []))
+
+    @on_postgres
+    def test_failed_copy_of_a_request_leaves_no_enlistment(self, bank, other, service):
+        warm_up(bank, service)
+        journal, caller = Journal(bank), Caller(bank, calls="single")
+
+        caller.call(service, "/serve", {"xa": [journal.write("failed")], "fail": True}, is_lost=True)
+        caller.call(other, "/serve", {"xa": [journal.write("kept")]})
+        self.assertEqual(caller.commit(), "committed", caller.outcome)
+
+    @on_postgres
     def test_duplicate_request_takes_effect_once(self, bank, _, service):
         journal = Journal(bank)
         work = {"xa": [journal.write("once")]}
@@ -200,6 +230,8 @@ class LateVote(CallsTest):
                 bank.cluster.leader().call(f"sessions/{session}", method="DELETE")
             self.assertTrue(sessions and sessions.isdisjoint(service.sessions()))
 
+        # A commit would wait for this vote only briefly.
+        await_votes(bank, caller)
         self.assertEqual(caller.commit(), "committed", caller.outcome)
         self.assertEqual(journal.final(service), ["late"])
 
@@ -214,6 +246,28 @@ class LateVote(CallsTest):
         service.start()
         self.assertEqual(caller.commit(), "committed", caller.outcome)
         self.assertEqual(journal.final(service), ["late"])
+
+
+class ClosingTypescript(ContainmentTest):
+    sdk = TYPESCRIPT
+
+    def test_server_that_is_closing_prepares_first(self):
+        def scenario(bank, service):
+            # The process has a session and an accepted vote, but has not voted late yet.
+            first, caller = Caller(bank, calls="single"), Caller(bank, calls="single")
+            first.call(service, "/serve", {"xa": [LOCK_ACCOUNT]})
+            self.assertEqual(first.commit(), "committed")
+            wait_until("the service has a session", service.sessions)
+
+            with holding(service, "enlist") as await_enlistment:
+                calling = background.submit(caller.call, service, "/serve", {"xa": [LOCK_ACCOUNT]})
+                await_enlistment()
+                service.process.signal(signal.SIGTERM)
+                time.sleep(0.5)
+
+            self.assertEqual((calling.result().status, caller.commit()), (200, "committed"))
+
+        self.on_servers(scenario, ["postgres"])
 
 
 @for_each_released_sdk

@@ -10,6 +10,12 @@ class LateVoteServiceTest : public NodeCoordinatorTest {
     return coordinator().transactions().enlist(
         {xid, preparation(branch).branch, branch, session, 0, txn::Nonce(1)});
   }
+  void request_commit(const txn::Xid& xid, const char* branch) {
+    CommitRequest request;
+    request.xid = xid;
+    request.preparations = {preparation(branch)};
+    coordinator().transactions().commit(std::move(request), [](const txn::Response&) {});
+  }
   void refuse(const txn::Xid& xid, const char* branch, const char* code, bool retryable) {
     txn::Vote refusal{xid, preparation(branch), branch, txn::VoteKind::refused, {}};
     refusal.error = std::make_shared<txn::Refusal>(txn::Refusal{code, "message", "remedy", retryable});
@@ -39,6 +45,31 @@ TEST_F(LateVoteServiceTest, ErrorThatWouldRecurIsKeptUntilTheDeadline) {
 
   node.advance(31'000);
   EXPECT_EQ(coordinator().find_refusal(xid), nullptr);
+}
+
+TEST_F(LateVoteServiceTest, ErrorOfABranchThatTheCommitOmitsIsDropped) {
+  const txn::Xid xid = begin();
+  const txn::SessionNumber session = open_session();
+  for (const char* branch : {"a", "b"}) (void)enlist(xid, branch, session);
+  refuse(xid, "a", "VOW-5217", /*retryable=*/false);
+  refuse(xid, "b", "VOW-5023", /*retryable=*/true);
+
+  request_commit(xid, "b");
+  EXPECT_EQ(coordinator().find_refusal(xid)->code, "VOW-5023");
+}
+
+TEST_F(LateVoteServiceTest, CommitWaitsOnlyBrieflyForTheVoteOfAClosedSession) {
+  const txn::Xid xid = begin();
+  const txn::SessionNumber session = open_session();
+  (void)enlist(xid, "a", session);
+  request_commit(xid, "a");
+
+  coordinator().sessions().close_session(session);
+  node.advance(1'000);
+  EXPECT_EQ(coordinator().transactions().peek_outcome(xid).verdict, Verdict::open);
+
+  node.advance(1'000);
+  EXPECT_EQ(coordinator().transactions().peek_outcome(xid).reason, txn::Reason::vote_missing);
 }
 
 TEST_F(LateVoteServiceTest, ErrorOfABranchThatWasNotEnlistedIsDropped) {

@@ -21,7 +21,7 @@ class LateVoteTest : public ::testing::Test, protected Leader {
   }
   void kill_service() {
     table.retire_session(service_session);
-    table.sweep(now_ms, [](const OpenBranch&) { return true; });
+    table.sweep(now_ms, [](const OpenBranch& branch) { return !branch.awaits_vote(); });
   }
 
   const Preparation first = prep("a", 1);

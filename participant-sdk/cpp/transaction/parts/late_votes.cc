@@ -80,10 +80,11 @@ void LateVotes::withdraw() {
   wire::Vote withdrawal;
   withdrawal.vote_kind = wire::VoteKind::withdrawn;
 
-  // If a withdrawal is lost, the commit fails because it omits the branch.
   for (const auto& [resource, enlistment] : enlistments_) {
-    if (is_accepted(enlistment))
-      send(withdrawal, resource, context_.now() + context_.core.options().call_timeout);
+    // The withdrawal must not overtake the enlistment, which may have been accepted even without a response.
+    const std::chrono::milliseconds timeout = context_.core.options().call_timeout;
+    (void)enlistment.acceptance.wait_for(timeout);
+    send(withdrawal, resource, context_.now() + timeout);
   }
 }
 

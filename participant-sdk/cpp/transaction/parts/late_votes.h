@@ -32,7 +32,7 @@ class LateVotes {
   [[nodiscard]] bool is_pending() const { return is_pending_; }
   void release();
 
-  // Lets the caller commit without the branches, after the request has failed with an expected error.
+  // Lets the caller commit without the branches, after the request has failed without a vote.
   void withdraw();
   // Fails the caller's commit with this error, after the response.
   void refuse(const std::exception_ptr& cause);

@@ -31,9 +31,9 @@ type Access struct {
 	snapshot Scope // nil unless the function is that of a snapshot
 
 	// These are set only for an xa branch, before the first statement.
-	Transaction Transaction
+	Transaction  Transaction
 	OnFirstWrite func() // if set, precedes the first statement that is not a read
-	branch      dialect.Branch
+	branch       dialect.Branch
 
 	ended    atomic.Bool
 	lost     atomic.Bool // a statement has lost the connection

@@ -206,8 +206,8 @@ func (c *Client) PeekOutcome(ctx context.Context, xid string) (v wire.Verdict) {
 // SendVote is like Decide, for a vote, which names the current session.
 func (c *Client) SendVote(ctx context.Context, xid string, ballot wire.Vote) (wire.Verdict, error) {
 	return c.Decide(ctx, Request{
-		Path:   "/v1/transactions/" + xid + "/votes",
-		Body:   &ballot,
+		Path: "/v1/transactions/" + xid + "/votes",
+		Body: &ballot,
 		Before: func(s *Session) {
 			ballot.Session = s.ID
 			if !s.SupportsLateVotes {

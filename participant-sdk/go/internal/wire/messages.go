@@ -46,8 +46,8 @@ type Vote struct {
 	Kind     string `json:"vote_kind"`
 	Session  string `json:"session"`
 
-	Enlistment uint64 `json:"enlistment,string,omitempty"` // of a shared branch
-	Error *Refusal `json:"error,omitempty"`
+	Enlistment uint64   `json:"enlistment,string,omitempty"` // of a shared branch
+	Error      *Refusal `json:"error,omitempty"`
 }
 
 // Refusal is the error that a refused vote passes on to the initiator.

@@ -42,9 +42,11 @@ export class MysqlBranch extends Branch {
   }
 
   protected async readIdentity(connection: Connection, cluster: number): Promise<Identity> {
-    const identity = await this.queryIdentity(connection, SELECT_BRIEFLY, IS_WRITABLE, cluster).catch((error: unknown) => {
-      return numberOf(error) === NO_SUCH_TABLE ? NO_IDENTITY : Promise.reject(error);
-    });
+    const identity = await this.queryIdentity(connection, SELECT_BRIEFLY, IS_WRITABLE, cluster).catch(
+      (error: unknown) => {
+        return numberOf(error) === NO_SUCH_TABLE ? NO_IDENTITY : Promise.reject(error);
+      },
+    );
 
     // Without autocommit, the query has begun a transaction.
     await connection.execute(COMMIT);

@@ -74,7 +74,10 @@ export function enlistedDatabase(pool: object): Database | undefined {
 /** @internal Validates the arguments of an enlistment. Returns the prefix of Vow's tables. */
 export function tablePrefix(name: string, options: EnlistOptions): string {
   rejectUnknownOptions(options, "schema responseTimeoutMs");
-  if (options.responseTimeoutMs !== undefined && !(options.responseTimeoutMs >= 1 && options.responseTimeoutMs < 2 ** 31)) {
+  if (
+    options.responseTimeoutMs !== undefined &&
+    !(options.responseTimeoutMs >= 1 && options.responseTimeoutMs < 2 ** 31)
+  ) {
     throw errors.badOptions(`invalid responseTimeoutMs for '${name}'`, "use a positive number of milliseconds");
   }
   if (typeof name !== "string" || !RESOURCE.test(name) || !/^\w{0,64}$/.test(options.schema ?? "")) {

@@ -66,7 +66,8 @@ function toIncomingRequest<Native extends Request>(native: Native, environment: 
 
 /** A Request does not reveal its connection. Hono's server for Node.js passes that in the handler's second argument. */
 function toRawRequest(native: Request, url: URL, environment: unknown): RawRequest {
-  const socket = (environment as { incoming?: { socket?: Socket & Pick<RawRequest, "server"> } } | undefined)?.incoming?.socket;
+  const socket = (environment as { incoming?: { socket?: Socket & Pick<RawRequest, "server"> } } | undefined)?.incoming
+    ?.socket;
   return {
     target: url.pathname + url.search,
     host: native.headers.get("host") ?? url.host,

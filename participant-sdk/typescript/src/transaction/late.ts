@@ -59,7 +59,10 @@ export class LateVotes {
   /** Returns whether the service may respond before it prepares these branches. */
   async allowsResponse(branches: Branch[]): Promise<boolean> {
     const acceptances = await Promise.all(branches.map((branch) => this.#acceptances.get(branch)));
-    return branches.length > 0 && acceptances.every(Boolean) && pending.size < MAX_PENDING;
+    const isReady = branches.length > 0 && acceptances.every(Boolean);
+
+    // A close() that has already been called may not wait for the vote.
+    return isReady && pending.size < MAX_PENDING && this.server.listening;
   }
 
   /** Counts the vote as pending until it ends, which also delays the callback of the server's `close()`. */
@@ -73,12 +76,12 @@ export class LateVotes {
     }
   }
 
-  /** Lets the caller commit without the branches. If a withdrawal is lost, the commit fails because it omits one. */
+  /** Lets the caller commit without the branches, after the request has failed without a vote. */
   async withdraw(): Promise<void> {
     for (const [branch, acceptance] of this.#acceptances) {
-      if (await acceptance) {
-        await this.#vote(branch, { vote_kind: "withdrawn" }, Deadline.after(CALL_TIMEOUT_MS));
-      }
+      // The withdrawal must not overtake the enlistment, which may have been accepted even without a response.
+      await acceptance;
+      await this.#vote(branch, { vote_kind: "withdrawn" }, Deadline.after(CALL_TIMEOUT_MS));
     }
   }
 

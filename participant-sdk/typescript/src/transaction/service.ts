@@ -249,7 +249,7 @@ export class ServedRequest extends BaseTransaction {
   /** Rethrows the error, unless the service has already responded with a success. */
   async #reportFailure(error: unknown): Promise<void> {
     if (!this.#hasResponded) {
-      if (error instanceof FailureResponse && this.#mayBeExpected(error.status)) {
+      if (!this.branches.some(({ hasVoted }) => hasVoted)) {
         await this.#lateVotes?.withdraw();
       }
       throw error;

@@ -173,5 +173,6 @@ export class CommandSession {
 
 /** Returns the name under which the cluster shows this process. */
 export function processName(): string {
-  return `${truncate(basename(process.argv[1] ?? "node"), 32)}/${process.pid}@${truncate(hostname(), 64)}`;
+  const program = truncate(basename(process.argv[1] ?? "node"), 32);
+  return truncate(process.env.VOW_PROCESS || `${program}/${process.pid}@${truncate(hostname(), 64)}`, 128);
 }

@@ -64,6 +64,7 @@ def undecided(transfer, **ending):
     has_voted, is_over = threading.Event(), threading.Event()
     with fake_service(respond_after_the_block) as url:
         work = transfer.work() | {"then": {"call": {"url": url, "work": {}}}} | ending
+        work["call"]["url"] += "/unshared"  # This route votes before it responds.
         running = background.submit(transfer.run, work, TIMEOUT_MS)
         try:
             wait_until("the service has voted", lambda: has_voted.is_set() or running.done())

@@ -64,7 +64,7 @@ class Reads(CallsTest):
         service.database.query("CREATE OR REPLACE FUNCTION wake() RETURNS void LANGUAGE sql AS $$NOTIFY jobs$$")
         service.database.query("CREATE OR REPLACE FUNCTION ring() RETURNS void RETURN pg_notify('jobs', '')")
         for statement in ("SELECT pg_notify('jobs', '')", "SELECT WAKE()", "SELECT ring()"):
-            reply = Caller(bank, calls="single").call(service, "/serve", {"xa": [statement]})
+            reply = Caller(bank, calls="single").call(service, "/serve/unshared", {"xa": [statement]})
             self.assertEqual(reply.problem.get("code"), "VOW-5161", reply)
 
     @on_postgres

@@ -72,7 +72,8 @@ class Features(StatelessTest):
             counts, latest = collections.Counter(), {}
 
             def record(channel, connection, data, is_request):
-                counts[channel] += is_request and not latest.get(connection)  # A request may arrive in parts.
+                is_new = is_request and not latest.get(connection)  # A request may arrive in parts.
+                counts[channel] += is_new and b"/poll " not in data
                 latest[connection] = is_request
                 return data
 
@@ -85,8 +86,8 @@ class Features(StatelessTest):
             return [(each["coordinator"], each["database"]) for each in counts]
 
         # The pool checks an idle connection. The SDK checks a new one, and any in the first 5 s of the leader's term.
-        # Each branch has two statements of its own.
-        wait_until("a commit has the fewest round trips", lambda: commit() == [(2, 2 + 2), (1, 2 + 2)], 10)
+        # Each branch has two statements of its own. The initiator sends the commit, and the service enlists and votes.
+        wait_until("a commit has the fewest round trips", lambda: commit() == [(1, 2 + 2), (2, 2 + 2)], 10)
         for program in (initiator, service):
             program.network.heal()
 

@@ -62,16 +62,17 @@ class LateVotes:
             vote()
 
     def withdraw(self) -> None:
-        """Lets the caller commit without the branches. If a withdrawal is lost, the commit fails, since it omits one."""
+        """Lets the caller commit without the branches, after the request has failed without a vote."""
+        for branch in list(self._acceptances):
+            # The withdrawal must not overtake the enlistment, which may have been accepted even without a response.
+            self._is_accepted(branch)
+            self._send_briefly({**describe_branch(branch), "vote_kind": "withdrawn"})
+
+    def _send_briefly(self, vote: dict[str, Any]) -> None:
         coordinator = self._runtime.coordinator
         until = time.monotonic() + coordinator.settings.call_timeout
-
-        def send(vote: dict[str, Any]) -> None:
-            with contextlib.suppress(Error):
-                coordinator.request_verdict(self._name, f"{self._xid}/votes", lambda _: vote, lambda: until)
-
-        for branch in filter(self._is_accepted, list(self._acceptances)):
-            send({**describe_branch(branch), "vote_kind": "withdrawn"})
+        with contextlib.suppress(Error):
+            coordinator.request_verdict(self._name, f"{self._xid}/votes", lambda _: vote, lambda: until)
 
     @property
     def _is_full(self) -> bool:

@@ -221,6 +221,8 @@ class Participant(Attempt):
     def _abort(self, error: BaseException) -> BaseException:
         reverted = [branch.database.encoded_name for branch in self._branches if branch.work]
         result = super()._abort(error)
+        if not self._has_responded:
+            self._late_votes.withdraw()
 
         # The caller can continue only if nothing remains of the request, and a nested call may have voted.
         is_clean = not self.calls.begun and not self.recorded_error()
@@ -231,7 +233,6 @@ class Participant(Attempt):
 
             try:
                 self._end_shared_calls(keep=False)
-                self._late_votes.withdraw()
                 self._list_in_response([])
             except Error as failure:
                 # The caller cannot continue, and would take the handler's response for the final result.

@@ -145,7 +145,7 @@ final class JoinedTransaction extends Transaction {
       sharedCall.abandon();
     }
     branches.rollBack();
-    if (lateVotes != null && ending == Ending.REVERTED) {
+    if (lateVotes != null && !branches.hasVoted()) {
       lateVotes.withdraw();
     }
 

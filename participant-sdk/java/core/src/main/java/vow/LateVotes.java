@@ -66,12 +66,12 @@ final class LateVotes {
     return hasOnlyVoters && voters.stream().allMatch(this::isAccepted) && vow.pendingVotes.reserve();
   }
 
-  /** Lets the caller commit without the branches. If a withdrawal is lost, the commit fails because it omits one. */
+  /** Lets the caller commit without the branches, after the request has failed without a vote. */
   void withdraw() {
     for (XaBranch branch : acceptances.keySet()) {
-      if (isAccepted(branch)) {
-        vote(describe(branch).put("vote_kind", "withdrawn"), Deadline.after(CALL_TIMEOUT));
-      }
+      // The withdrawal must not overtake the enlistment, which may have been accepted even without a response.
+      isAccepted(branch);
+      vote(describe(branch).put("vote_kind", "withdrawn"), Deadline.after(CALL_TIMEOUT));
     }
   }
 
