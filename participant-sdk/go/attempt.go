@@ -3,6 +3,7 @@ package vow
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"vow.invalid/vow/internal/errs"
@@ -57,11 +58,28 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 			return t.blameTransient(ctx, err)
 		}
 		if ctx.Err() == nil && t.reserveLateVote() {
-			t.service.pendingVote = func() { t.voteLate(ctx) }
+			t.service.pendingVote = func() error { return t.voteLate(ctx) }
 			return nil
 		}
 	}
 	return t.prepareAndDecide(ctx, decide)
+}
+
+// voteLate runs after the response, so a failure can reach the caller only through the coordinator.
+func (t *transaction) voteLate(ctx context.Context) error {
+	// The request's context ends with the response.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(t.process.ctx, cancel)()
+
+	err := t.prepareAndDecide(ctx, t.vote)
+	t.releaseBranches(ctx, err)
+
+	isRolledBackByLeader := t.state.mayHaveVoted() && errors.Is(err, ErrRolledBack)
+	if err != nil && !isRolledBackByLeader {
+		t.refuseLate(ctx, t.explain(err))
+	}
+	return err
 }
 
 func (t *transaction) prepareAndDecide(ctx context.Context, decide func(context.Context) error) error {

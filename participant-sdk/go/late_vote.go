@@ -6,43 +6,13 @@ package vow
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"vow.invalid/vow/internal/session"
 	"vow.invalid/vow/internal/wire"
 )
-
-// maxPendingVotes is the number at which a process is saturated. It then gains no time by responding first, and saves
-// the enlistment.
-const maxPendingVotes = 8
-
-// pendingVotes has an element for each prepare that follows its response.
-type pendingVotes chan struct{}
-
-func (p pendingVotes) reserve() bool {
-	select {
-	case p <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
-// drain waits for the pending votes, and admits no further one.
-func (p pendingVotes) drain(timeout time.Duration) {
-	expired := time.After(timeout)
-	for range cap(p) {
-		select {
-		case p <- struct{}{}:
-		case <-expired:
-			return
-		}
-	}
-}
 
 // enlistNonce sends the enlistment if the branch could vote late. It does not wait for the response.
 func (t *transaction) enlistNonce(b *branch) {
@@ -77,32 +47,13 @@ func (t *transaction) enlistNonce(b *branch) {
 // awaitEnlistment reports whether the leader has accepted the branch's nonce. The work must have stopped.
 func (b *branch) awaitEnlistment() bool { return b.isEnlisted != nil && b.isEnlisted() }
 
-// reserveLateVote reports whether the service may respond now. If so, it must call voteLate.
+// reserveLateVote reports whether the service may respond now. If so, the vote is pending.
 func (t *transaction) reserveLateVote() bool {
 	mustVoteFirst := func(b *branch) bool { return !b.awaitEnlistment() }
 	isReady := len(t.branches) > 0 && len(t.service.shared) == 0 && !slices.ContainsFunc(t.branches, mustVoteFirst)
 
 	// An inner route may have declined after the first write.
 	return isReady && t.service.share != ShareNever && t.process.pendingVotes.reserve()
-}
-
-// voteLate runs after the response, so a failure can reach the caller only through the coordinator.
-func (t *transaction) voteLate(ctx context.Context) {
-	defer func() { <-t.process.pendingVotes }()
-
-	// The request's context ends with the response.
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	defer context.AfterFunc(t.process.ctx, cancel)()
-
-	err := t.prepareAndDecide(ctx, t.vote)
-	t.releaseBranches(ctx, err)
-
-	isRolledBackByLeader := t.state.mayHaveVoted() && errors.Is(err, ErrRolledBack)
-	if err != nil && !isRolledBackByLeader {
-		t.refuseLate(ctx, t.explain(err))
-	}
-	t.finishServing(ctx, err == nil)
 }
 
 // refuseLate fails the caller's commit with this error.

@@ -222,13 +222,21 @@ type handOverError struct{ error }
 
 func (e handOverError) Unwrap() error { return e.error }
 
+// finishLate sends the votes that follow the response, and then frees their place among the pending ones.
+func (t *transaction) finishLate(ctx context.Context) {
+	defer func() { <-t.process.pendingVotes }()
+
+	err := t.service.pendingVote()
+	t.finishServing(ctx, err == nil)
+}
+
 // serve runs the handler of a called service, and returns the results of Serve.
 func (t *transaction) serve(ctx context.Context, in Incoming, fn func(context.Context) error) (map[string]string, error) {
 	hasSucceeded := false
 	defer func() {
 		t.abandonShared() // after a panic or a failure, the request still has its shared branches
 		if t.service.pendingVote != nil {
-			go t.service.pendingVote()
+			go t.finishLate(ctx)
 		} else {
 			t.finishServing(ctx, hasSucceeded)
 		}

@@ -94,7 +94,7 @@ type service struct {
 	shared  []*sharedBranch
 	written []*Resource // those with an xa branch of its own that has not only read; see releaseReads
 
-	pendingVote func() // the rest of the request's work, if that follows the response
+	pendingVote func() error // the rest of the request's work, if that follows the response
 }
 
 // outcome is the end of the whole transaction, as far as this process knows it; see outcome.go.

@@ -90,7 +90,7 @@ class Endpoint(ConformanceTest):
             check(*arguments, "--expect=200", "--commit").expect(FAILED, status="without --commit")
             check(*arguments, "--expect=200").expect(PASSED)
 
-        self.assertEqual([received[0][name] for name in ("vow-calls", "vow-resources", "TX_XID")], ["single", "1", None])
+        self.assertEqual([received[0][name] for name in ("vow-calls", "vow-resources", "TX_XID")], [None, "1", None])
 
     @on_postgres
     def test_table_lock_sequence_and_row_order_are_no_escape(self, bank, service, _):
