@@ -19,6 +19,14 @@ constexpr std::size_t max_advances = 4;
 
 void TxnService::on_confirmed(const Delivery::Confirmed& event) {
   table_.confirm(event.xid, event.key.preparation(), event.action);
+  note_if_finished(event.xid);
+}
+
+// The decision looks unfinished until its Finish is applied. If it were resumed again meanwhile, the table would have a
+// commit whose decision can be compacted.
+void TxnService::note_if_finished(const txn::Xid& xid) {
+  const bool is_resumed = is_resuming() && xid.deciding_term() != leader_.term;
+  if (is_resumed && table_.find(xid) == nullptr) finished_during_scan_.insert(xid);
 }
 
 void TxnService::on_outcome(txn::OutcomeEvent event) {
@@ -107,6 +115,7 @@ void TxnService::propose_advance_time() {
 void TxnService::resume(const txn::Xid& xid) {
   if (!is_resuming() || xid.deciding_term() == leader_.term || VOW_INJECTED_BUG(finished_before_resumed))
     return;
+  if (finished_during_scan_.contains(xid)) return;
   if (const auto decision = leader_.machine.decisions().find(xid)) table_.resume(*decision);
 }
 
@@ -116,13 +125,17 @@ void TxnService::resume_batch() {
   for (std::size_t n = 0; n < options_.resume_batch_size && is_resuming(); ++n, ++resume_slot_) {
     const auto decision = decisions.at(resume_slot_);
     if (!decision || decision->is_finished() || decision->xid.deciding_term() == leader_.term) continue;
-    table_.resume(*decision);
+    if (!finished_during_scan_.contains(decision->xid)) table_.resume(*decision);
     ++counters_.resumed;
   }
+
+  if (!is_resuming() && !finished_during_scan_.empty())
+    finished_during_scan_ = std::unordered_set<txn::Xid>();
 }
 
 void TxnService::on_forced(const txn::ForceBranch& force) {
   table_.force(force.xid, force.branch);
+  note_if_finished(force.xid);
   leader_.delivery.cancel(force.xid, force.branch);
 }
 

@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "coordinator/service/context/leader_context.h"
@@ -151,6 +152,7 @@ class TxnService {
   void propose_advance_time();
   // Resumes a decision of an earlier term ahead of the scan. Must precede any response about the transaction.
   void resume(const txn::Xid& xid);
+  void note_if_finished(const txn::Xid& xid);
   void on_outcome(txn::OutcomeEvent event);
 
   const TxnServiceOptions options_;
@@ -184,6 +186,7 @@ class TxnService {
   std::uint64_t finished_since_ms_ = 0;
   std::uint64_t advanced_to_ms_ = 0;  // time in the last proposed AdvanceTime
   std::size_t resume_slot_ = 0;
+  std::unordered_set<txn::Xid> finished_during_scan_;  // of earlier terms
 };
 
 }  // namespace vow::services

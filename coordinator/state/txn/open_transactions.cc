@@ -159,9 +159,14 @@ Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t no
     if (!fixed) return *known;
     const bool is_compacted = known->verdict == Verdict::committed && !decisions_.contains(enlistment.xid);
     if (is_compacted) return {Verdict::forgotten, Reason::decision_compacted};
+
     // Work under another enlistment or branch name is not in the decision, and never will be.
-    return is_in_decision(enlistment) ? Response{Verdict::accepted}
-                                      : Response{Verdict::rolled_back, Reason::voted_after_commit};
+    if (!is_in_decision(enlistment)) return {Verdict::rolled_back, Reason::voted_after_commit};
+
+    // Without the number, this may be a late duplicate. If accepted, it would keep its locks until the deadline.
+    const bool has_number = transaction != nullptr && enlistment.xid.deciding_term() == own_term_;
+    return has_number ? Response{Verdict::accepted}
+                      : Response{Verdict::forgotten, Reason::decision_compacted};
   }
 
   if (is_expired(enlistment.xid, now_ms)) {

@@ -369,7 +369,9 @@ class Bank {
   }
 
   std::string write_local(const Object& request) {
-    client_.run("local", [&](vow::tx& tx) { run_in_branch_(tx, request.get("sql")); });
+    // A function that cannot run again would wait until an outage is certain, because it might need the coordinator.
+    const vow::run_options options{.retry = {.max_attempts = 2}};
+    client_.run("local", options, [&](vow::tx& tx) { run_in_branch_(tx, request.get("sql")); });
     return to_json({{"outcome", "committed"}});
   }
 

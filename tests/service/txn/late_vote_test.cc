@@ -10,6 +10,9 @@ class LateVoteServiceTest : public NodeCoordinatorTest {
     return coordinator().transactions().enlist(
         {xid, preparation(branch).branch, branch, session, 0, txn::Nonce(1)});
   }
+  txn::Response watch(const txn::Xid& xid) {
+    return coordinator().transactions().outcome(xid, std::nullopt, txn::CallerRole::watcher);
+  }
   void request_commit(const txn::Xid& xid, const char* branch) {
     CommitRequest request;
     request.xid = xid;
@@ -66,10 +69,10 @@ TEST_F(LateVoteServiceTest, CommitWaitsOnlyBrieflyForTheVoteOfAClosedSession) {
 
   coordinator().sessions().close_session(session);
   node.advance(1'000);
-  EXPECT_EQ(coordinator().transactions().peek_outcome(xid).verdict, Verdict::open);
+  EXPECT_EQ(watch(xid).verdict, Verdict::open);
 
   node.advance(1'000);
-  EXPECT_EQ(coordinator().transactions().peek_outcome(xid).reason, txn::Reason::vote_missing);
+  EXPECT_EQ(watch(xid).reason, txn::Reason::vote_missing);
 }
 
 TEST_F(LateVoteServiceTest, ErrorOfABranchThatWasNotEnlistedIsDropped) {

@@ -47,6 +47,17 @@ bool is_new_and_unserved(World& world, const services::Leader* leader, const txn
   return false;
 }
 
+// Returns true if the enlistment has a new nonce, although the commit already waits for its votes.
+bool follows_commit(const services::Leader* leader, const txn::Enlistment& enlistment) {
+  if (leader == nullptr || enlistment.nonce.is_zero()) return false;
+
+  const txn::Transaction* const transaction = leader->transactions().open().find(enlistment.xid);
+  if (transaction == nullptr || transaction->state != txn::State::preparing) return false;
+  return std::ranges::none_of(transaction->branches, [&](const txn::OpenBranch& branch) {
+    return branch.preparation == txn::Preparation{enlistment.branch, enlistment.nonce};
+  });
+}
+
 }  // namespace
 
 BranchKey key_of(const services::Command& command) {
@@ -174,7 +185,14 @@ void Client::enlist(const txn::Enlistment& enlistment, ResponseHandler done) {
   send_txn_request(
       to, timeouts_.request,
       [this, to, enlistment](NodeCoordinator& coordinator, const std::function<void(txn::Response)>& reply) {
+        const bool is_too_late = follows_commit(coordinator.leader_state(), enlistment);
         const txn::Response response = coordinator.transactions().enlist(enlistment);
+        if (is_too_late && response.verdict == txn::Verdict::accepted) {
+          throw Violation(
+              "a commit request fixes the set of branches",
+              brief(BranchKey{enlistment.xid, {enlistment.branch, enlistment.nonce}}) + " is accepted");
+        }
+
         if (enlistment.nonce.is_zero())
           checker_.check_enlist_response(to, enlistment.xid, response);
         else

@@ -93,7 +93,7 @@ void Participant::work(const WorkRequest& request, std::function<void(WorkReply)
     branch_state.stage = Stage::enlisting;
     return enlist_with_retry(attempt);
   }
-  if (can_vote_late()) return maybe_enlist_nonce(attempt);
+  if (can_vote_late() && !request.xid.is_registered()) return maybe_enlist_nonce(attempt);
   after(random_.below(behavior_.work_time + 1), [this, attempt] { finish_work(attempt); });
 }
 

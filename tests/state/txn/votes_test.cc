@@ -248,7 +248,7 @@ TEST_F(EnlistmentTest, AcceptsOnlyDuplicatesAfterCommit) {
 
   leader.confirm(prep("s", 4), Action::commit);
   ASSERT_EQ(leader.state(), "unseen") << "only the decision is left";
-  EXPECT_EQ(leader.enlist("s", 11), accepted);
+  EXPECT_EQ(leader.enlist("s", 12), (Response{Verdict::forgotten, Reason::decision_compacted}));
   EXPECT_EQ(leader.enlist("t", 12), rolled_back(Reason::voted_after_commit));
 }
 
