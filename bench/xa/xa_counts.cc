@@ -105,7 +105,8 @@ void count_with_called_services(Counts& counts, Accounts& from, Accounts& to) {
   Environment environment({.topology = Topology::called_services}, counts.network, from, to);
 
   counts.add_round_trips("services_floor_round_trips", environment.floor_side(Rows::disjoint), 1, 10);
-  counts.add_round_trips("services_round_trips", environment.vow_side(Rows::disjoint), 1, 10);
+  // The last service prepares while its response is on the way, because this network delays only responses.
+  counts.add_round_trips("services_round_trips", environment.vow_side(Rows::disjoint), 1, 9);
   environment.finish();
 }
 

@@ -68,7 +68,7 @@ std::uint64_t seed_offset(std::string_view bug) {
       {"aborts_deciding_by_rollback", 19},    {"admits_beyond_state_quota", 56},
       {"change_before_own_entry", 40},        {"checksum_ignored", 143},
       {"commit_ignores_deadline", 63},        {"drops_tombstones_early", 148},
-      {"ended_session_commits", 738},         {"failed_fsync_retried", 96},
+      {"ended_session_commits", 929},         {"failed_fsync_retried", 96},
       {"high_term_never_approached", 48},     {"joint_step_skipped", 38},
       {"lease_renewed_without_majority", 18}, {"transaction_lock_expires_with_lease", 184},
       {"lock_query_not_linearizable", 211},   {"lock_revoked_immediately", 72},
@@ -84,6 +84,9 @@ std::uint64_t seed_offset(std::string_view bug) {
       {"new_leader_shortens_lease", 15},      {"unproven_position_raises", 121},
       {"signal_accepted_before_apply", 57},   {"report_timeout_ignored", 30},
       {"expiry_needs_no_scan", 113},          {"saga_skipped_step_compensated", 18},
+      {"late_vote_enlists_after_commit", 32}, {"late_refusal_ignored", 17},
+      {"unlisted_late_vote_ignored", 44},     {"lost_late_vote_awaited", 146},
+      {"lock_released_at_decision", 34},
   };
   return caught_by.contains(bug) ? caught_by.at(bug) : 0;
 }

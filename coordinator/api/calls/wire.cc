@@ -187,9 +187,6 @@ Result<txn::Vote, std::string> from_wire(wire::Vote& from) {
 }
 
 Result<txn::Enlistment, std::string> from_wire(wire::Enlistment& from) {
-  if (from.enlistment != 0 && from.nonce != 0)
-    return Failure{std::string("an enlistment must not have both `enlistment` and `nonce`")};
-
   return txn::Enlistment{.xid = to_xid(from.xid),
                          .branch = *txn::BranchName::parse(from.branch),
                          .resource = std::move(from.resource),

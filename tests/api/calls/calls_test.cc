@@ -140,11 +140,11 @@ TEST(Calls, ThriftAndJsonGiveSameResults) {
     vote.branch = values.branch();
     vote.nonce = values.nonce();
     vote.resource = values.text({"db", "payments db", "\xc3\xa4", "", "a\nb", "db", "db"});
-    vote.vote_kind = static_cast<wire::VoteKind::type>(values.number({1, 2, 3}));
+    vote.vote_kind = static_cast<wire::VoteKind::type>(values.number({1, 2, 3, 4}));
     vote.session = values.number({0, 5, (1ll << 56) - 1, 1ll << 56, 7});
     vote.enlistment = values.number({0, -1, 5});
     compare(via_thrift<wire::Coordinator_vote_args>("vote", vote), via_json("vote", vote));
-    vote.vote_kind = static_cast<wire::VoteKind::type>(values.number({0, 4}));
+    vote.vote_kind = static_cast<wire::VoteKind::type>(values.number({0, 5}));
     EXPECT_THAT(via_thrift<wire::Coordinator_vote_args>("vote", vote), ::testing::HasSubstr(": expected "));
 
     wire::Enlistment enlistment;

@@ -49,7 +49,7 @@ std::vector<InvalidCase> invalid_votes() {
        "unknown field \"sesion\"; did you mean \"session\"?"},
       {"strange", "POST", votes, replaced(valid_vote, "\"branch\":\"a\"", R"("branch":"a","colour":1)"),
        "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, vote_kind, session, "
-       "enlistment, is_stateless, table_id"},
+       "enlistment, is_stateless, table_id, error"},
       {"stateless", "POST", votes,
        replaced(valid_vote, "\"branch\":\"a\"", R"("branch":"a","is_stateless":true)"),
        "a vote with is_stateless must have the table_id of its database"},
@@ -70,7 +70,7 @@ std::vector<InvalidCase> invalid_votes() {
       {"two_to_the_64", "POST", votes, nonce("18446744073709551617"),
        "nonce: expected " + nonces + ", got a number that is out of range"},
       {"no_choice", "POST", votes, replaced(valid_vote, "\"prepared\"", "\"yes\""),
-       "vote_kind: expected one of prepared, read_only, refused, got \"yes\""},
+       "vote_kind: expected one of prepared, read_only, refused, withdrawn, got \"yes\""},
       {"bad_branch", "POST", votes, replaced(valid_vote, "\"a\"", "\"A B\""),
        "branch: expected a branch name of 1 to 10 characters from a-z, 0-9, _ and -, got \"A B\""},
       {"empty_text", "POST", votes, replaced(valid_vote, "\"db\"", "\"\""),
@@ -85,7 +85,7 @@ std::vector<InvalidCase> invalid_votes() {
        "\"nonsense\""},
       {"parameter", "POST", votes + "?colour=1", valid_vote,
        "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, vote_kind, session, "
-       "enlistment, is_stateless, table_id"},
+       "enlistment, is_stateless, table_id, error"},
   };
 }
 

@@ -31,9 +31,9 @@ const std::map<std::string, Example>& examples() {
       {"POST " + x + "/votes",
        {transaction("/votes"),
         R"({"branch":"a","nonce":1,"resource":"db","vote_kind":"prepared","session":2,"enlistment":3,)"
-        R"("is_stateless":true,"table_id":7})"}},
+        R"("is_stateless":true,"table_id":7,"error":{"code":"VOW-5023","message":"m"}})"}},
       {"POST " + x + "/enlistments",
-       {transaction("/enlistments"), R"({"branch":"a","resource":"db","session":2,"enlistment":3})"}},
+       {transaction("/enlistments"), R"({"branch":"a","resource":"db","session":2,"enlistment":3,"nonce":1})"}},
       {"POST " + x + "/commit",
        {transaction("/commit"),
         R"({"preparations":[)" + some_preparation +
@@ -81,7 +81,7 @@ const std::map<std::string, Example>& examples() {
        {"/v1/sessions",
         R"({"process":"p","resources":[{"resource":"db","weight":2},{"resource":"b"}],"steps":["b/c"],"sagas":["t"],)"
         R"("participant":{"application":"shop","connection_id":"3","resources":["db"]},)"
-        R"("is_agent":false,"superseded_incarnations":[7],)"
+        R"("is_agent":false,"is_optional":false,"superseded_incarnations":[7],)"
         R"("known_epoch":{"incarnation":1,"term":1,"epoch":1}})"}},
       {"DELETE /v1/sessions/{session}", {"/v1/sessions/1", ""}},
       {"POST /v1/sessions/{session}/poll",

@@ -29,7 +29,7 @@ TEST(Sessions, OpenPassesResources) {
       reply.body,
       R"({"session":"5","cluster_id":7,"incarnation":1,"term":3,"clock_ms":1700000000000,"expires_after_ms":30000,)"
       "\"max_timeout_s\":86400,\"epoch\":1,\"superseded_incarnations\":[],\"home_cluster_id\":0,\"drained\":"
-      "false,\"supports_stateless_sharing\":true}\n");
+      "false,\"supports_stateless_sharing\":true,\"supports_late_votes\":true}\n");
   ASSERT_TRUE(received);
   EXPECT_EQ(received->process, "pay@host");
   ASSERT_EQ(received->resources.size(), 2u);

@@ -297,7 +297,7 @@ TEST(Handler, RejectsInvalidRequestBeforeExecuting) {
   EXPECT_THAT(error_for([](wire::Vote& v) { v.resource = "a\nb"; }), HasSubstr("without control characters"));
   EXPECT_THAT(error_for([](wire::Vote& v) { v.session = -1; }), HasSubstr("session: expected an integer"));
   EXPECT_THAT(error_for([](wire::Vote& v) { v.vote_kind = static_cast<wire::VoteKind::type>(9); }),
-              HasSubstr("vote_kind: expected one of prepared, read_only, refused, got 9"));
+              HasSubstr("vote_kind: expected one of prepared, read_only, refused, withdrawn, got 9"));
   EXPECT_EQ(executed, 0);
 
   const auto begun = served.client->begin_transaction({}, 5s);
