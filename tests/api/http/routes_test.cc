@@ -33,7 +33,8 @@ const std::map<std::string, Example>& examples() {
         R"({"branch":"a","nonce":1,"resource":"db","vote_kind":"prepared","session":2,"enlistment":3,)"
         R"("is_stateless":true,"table_id":7,"error":{"code":"VOW-5023","message":"m"}})"}},
       {"POST " + x + "/enlistments",
-       {transaction("/enlistments"), R"({"branch":"a","resource":"db","session":2,"enlistment":3,"nonce":1})"}},
+       {transaction("/enlistments"),
+        R"({"branch":"a","resource":"db","session":2,"enlistment":3,"nonce":1})"}},
       {"POST " + x + "/commit",
        {transaction("/commit"),
         R"({"preparations":[)" + some_preparation +
