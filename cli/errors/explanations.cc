@@ -79,7 +79,7 @@ constexpr Explanation all_explanations[] = {
      "Retry the transaction. If a service is frozen between requests, set its option `share` to false, so that it prepares before it responds."},
     {"VOW-2105", "vote_not_listed", "A branch had voted, but the commit request did not list it.",
      "A called service prepared the branch, but its response was lost, so the initiator is unaware of the branch. Committing without it would violate atomicity.",
-     "Retry the transaction."},
+     "Retry the transaction. If a proxy or an HTTP client has repeated a request, disable its retries."},
     {"VOW-2106", "vote_mismatch", "A branch voted twice, with different votes or for different preparations.",
      "A request was retried while the original was still running.",
      "Retry the transaction."},

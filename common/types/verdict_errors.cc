@@ -21,7 +21,7 @@ VerdictError verdict_error(Verdict verdict, Reason reason) {
               "Retry the transaction. If a service is frozen between requests, set its option `share` to false, so that it prepares before it responds."};
     case Reason::vote_not_listed:
       return {"VOW-2105", false,
-              "Retry the transaction."};
+              "Retry the transaction. If a proxy or an HTTP client has repeated a request, disable its retries."};
     case Reason::vote_mismatch:
       return {"VOW-2106", true,
               "Retry the transaction."};

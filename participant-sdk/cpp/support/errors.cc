@@ -71,7 +71,8 @@ error::details verdict_details(const wire::TransactionResponse& response, const 
     const bool is_retryable = response.retryable || txn::verdict_error(verdict, reason).retryable;
     return {.code = code,
             .message = fmt::format("'{}' was not committed: {}", name, cause),
-            .remedy = reason == Reason::vote_missing && !response.remedy.empty()
+            .remedy = (reason == Reason::vote_missing || reason == Reason::vote_not_listed) &&
+                              !response.remedy.empty()
                           ? response.remedy
                           : fmt::format("see `vow explain {}`", code),
             .xid = xid,

@@ -74,7 +74,7 @@ func (v Verdict) AsError(name string, outcome errs.Outcome) *errs.Error {
 	// The texts of a participant must not pass through the template.
 	if outcome == errs.RolledBack && v.Reason == "vote_refused" && v.Message != "" {
 		err.Code, err.Remedy, err.Retryable = v.Code, v.Remedy, v.Retryable
-	} else if v.Reason == "vote_missing" {
+	} else if v.Reason == "vote_missing" || v.Reason == "vote_not_listed" {
 		err.Remedy = cmp.Or(v.Remedy, err.Remedy)
 	}
 	return err

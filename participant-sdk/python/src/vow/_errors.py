@@ -164,7 +164,8 @@ def verdict_error(name: str, response: Mapping[str, Any], outcome: Outcome) -> E
         if reason == "vote_refused" and response.get("message"):  # the branch supplies its own error
             return RolledBack(response["code"], message, response["remedy"], retryable=response["retryable"])
 
-        advice = (reason == "vote_missing" and response.get("remedy")) or f"see `vow explain {code}`"
+        has_own_remedy = reason in ("vote_missing", "vote_not_listed")
+        advice = (has_own_remedy and response.get("remedy")) or f"see `vow explain {code}`"
         return RolledBack(code, message, advice, retryable=retryable or verdict == "overloaded")
 
     if verdict != "forgotten":
