@@ -110,8 +110,12 @@ void DatabaseMonitor::check_database() {
     }
     failing_since_.reset();
   } catch (const std::exception& cause) {
-    if (!failing_since_) failing_since_ = began_at;
-    if (std::chrono::steady_clock::now() < *failing_since_ + withdrawal_delay) return;
+    // One check can wait for a frozen primary for the whole delay, although its successor already accepts writes. A
+    // withdrawal would then stop the stateless participants until the next scan.
+    const bool is_first_failure = !failing_since_;
+    if (is_first_failure) failing_since_ = began_at;
+    if (is_first_failure || std::chrono::steady_clock::now() < *failing_since_ + withdrawal_delay) return;
+
     set_condition({.write_error = describe("writes fail: " + sdk::without_retry_advice(cause)),
                    .is_replica = is_replica_});
   }

@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <iostream>
+#include <limits>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -206,8 +207,17 @@ void call_service(vow::tx& tx, const Object& call, Sessions& sessions) {
   }
 
   const auto method = call.optValue<std::string>("method", "POST");
-  const Poco::Net::HTTPRequest request(method, url.getPath(), Poco::Net::HTTPMessage::HTTP_1_1);
+  Poco::Net::HTTPRequest request(method, url.getPath(), Poco::Net::HTTPMessage::HTTP_1_1);
   const std::string body = call.has("work") ? to_json(call.get("work")) : "";
+  if (call.optValue("outside", false)) {
+    request.setContentLength(static_cast<std::streamsize>(body.size()));
+    session.sendRequest(request) << body;
+
+    Poco::Net::HTTPResponse response;
+    session.receiveResponse(response).ignore(std::numeric_limits<std::streamsize>::max());
+    return;
+  }
+
   try {
     vow::poco::send(tx, session, request, body, options);
   } catch (const vow::error&) {

@@ -32,9 +32,9 @@ class Fleet:
         return as_request(service.call({"xa": [deposit(account)]}) for service in self.services[:count])
 
     def plain_request(self, count, account=0):
-        """Returns the same with a local transaction in each service. The SDKs send no context to `localhost`."""
-        urls = [service.url.replace("127.0.0.1", "localhost").replace("/serve", "/local") for service in self.services]
-        return as_request({"url": url, "work": {"sql": [deposit(account)]}} for url in urls[:count])
+        """Returns the same with a local transaction in each service."""
+        urls = [service.url.replace("/serve", "/local") for service in self.services]
+        return as_request({"url": url, "work": {"sql": [deposit(account)]}, "outside": True} for url in urls[:count])
 
 
 def start_agent(sandbox, cluster, databases, route):
@@ -51,4 +51,4 @@ def deposit(account):
 
 
 def as_request(calls):
-    return {"work": in_sequence(*calls), "timeout_ms": 60_000}
+    return {"work": in_sequence(*calls), "timeout_ms": 60_000, "attempts": 1}
