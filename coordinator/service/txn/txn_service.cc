@@ -211,7 +211,7 @@ std::shared_ptr<const txn::Refusal> TxnService::find_refusal(const txn::Xid& xid
   const auto [first, end] = refusals_.equal_range(refusal_key(xid));
   if (first == end) return nullptr;
 
-  // Of several errors, the initiator needs the one that a retry would meet again.
+  // Prefer an error that is not retryable, because a retry would fail with it again.
   const auto lasting =
       std::find_if(first, end, [](const auto& saved) { return !saved.second.error->retryable; });
   return (lasting == end ? first : lasting)->second.error;
