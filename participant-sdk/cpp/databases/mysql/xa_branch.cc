@@ -8,6 +8,32 @@
 #include "participant-sdk/cpp/databases/mysql/names.h"
 
 namespace vow::mysql {
+namespace {
+
+// Returns the statements that prepare an ended branch on MariaDB. The lock keeps other sessions from finishing
+// the branch too early; see phase_two.cc.
+std::string lock_and_prepare_sql(const preparation& id) {
+  return fmt::format(
+      "IF GET_LOCK('{}', 0) IS NOT TRUE THEN SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = {}; END IF; "
+      "XA PREPARE {}",
+      lock_name(id), code::lock_wait_timeout, xa_name(id));
+}
+
+// Returns the statement that durably commits an ended branch that needs no decision.
+//
+// With a binary log, MariaDB acknowledges a commit before InnoDB has written it, and completes it from that log
+// after a crash. But it does not do so for XA COMMIT ... ONE PHASE: the branch returns as prepared, and
+// recovery would roll it back. The commit of a prepared branch is written at once. Both phases are in one
+// statement, so that the death of the client cannot separate them.
+std::string one_phase_sql(const preparation& id, bool is_mariadb) {
+  const std::string commit = "XA COMMIT " + xa_name(id);
+  if (!is_mariadb) return commit + " ONE PHASE";
+
+  return fmt::format("IF @@log_bin THEN {0}; {1}; DO RELEASE_LOCK('{2}'); ELSE {1} ONE PHASE; END IF",
+                     lock_and_prepare_sql(id), commit, lock_name(id));
+}
+
+}  // namespace
 
 XaBranch::XaBranch(Server& owner, Server::Lease conn, const begin_request& request)
     : owner_(owner),
@@ -98,9 +124,7 @@ void XaBranch::send_prepare() {
 
   if (session().is_mariadb()) {
     session().run_write(
-        fmt::format("BEGIN NOT ATOMIC {0}; IF GET_LOCK('{1}', 0) IS NOT TRUE THEN SIGNAL SQLSTATE '40001' "
-                    "SET MYSQL_ERRNO = {3}; END IF; XA END {2}; XA PREPARE {2}; END",
-                    insert, lock_name(id_), name_, code::lock_wait_timeout));
+        fmt::format("BEGIN NOT ATOMIC {}; XA END {}; {}; END", insert, name_, lock_and_prepare_sql(id_)));
     return;
   }
 
@@ -141,7 +165,7 @@ void XaBranch::commit_one_phase(const preparation& record_id) {
   }
 
   try {
-    session().run_write("XA COMMIT " + name_ + " ONE PHASE");
+    session().run_write(one_phase_sql(id_, session().is_mariadb()));
     leave_session(/*is_clean=*/true);
   } catch (const sql::failure& cause) {
     resolve_one_phase(record_id, cause.info());

@@ -107,6 +107,24 @@ TEST_F(MysqlOnePhase, DeadlockIsRetryable) {
   winner.commit_one_phase(current_preparation());
 }
 
+TEST(MysqlOnePhaseWithBinaryLog, SurvivesCrash) {
+  vow::testing::MysqlServer server({.arguments = {"--log-bin=binlog", "--sync-binlog=1", "--server-id=1"}});
+  const Database database(server);
+  database.adapter().records()->create_table();
+
+  const preparation id{to_string(new_xid(/*cluster_id=*/1)), "payments", 7};
+  database.begin_payment(id)->commit_one_phase(id);
+  EXPECT_EQ(database.sql("SELECT IS_FREE_LOCK('" + lock_name(id) + "')")[0][0], "1");
+
+  // Commit again just before the crash, because InnoDB also writes its log once per second.
+  const preparation last{to_string(new_xid(/*cluster_id=*/1)), "payments", 8};
+  database.begin_payment(last)->commit_one_phase(last);
+  server.restart();
+
+  EXPECT_EQ(database.cents(1), "98");
+  EXPECT_THAT(database.prepared(), ::testing::IsEmpty());
+}
+
 class OnePhaseCutConnection : public MysqlOnePhase {
  protected:
   OnePhaseCutConnection() { pool_->records()->detect_table(); }
