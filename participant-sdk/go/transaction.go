@@ -236,7 +236,9 @@ func (t *transaction) needsCoordinator() bool {
 	if t.initiator == nil {
 		return len(t.branches) > 0
 	}
-	return t.registered || len(t.branches)+len(t.remote)+len(t.sagas) > 0
+
+	// Even a call that lists no branch needs the leader, which knows any that a gateway has dropped from the response.
+	return t.registered || t.calls > 0 || len(t.branches)+len(t.sagas) > 0
 }
 
 // checkCancelled returns an Error if ctx has ended. It is valid only before the commit request.

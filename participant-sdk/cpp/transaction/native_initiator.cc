@@ -72,10 +72,11 @@ bool NativeInitiator::choose_one_phase() {
 }
 
 void NativeInitiator::commit_two_phase() {
+  // Even a call that lists no branch needs the leader, which knows any that a gateway has dropped from the response.
+  const bool needs_decision = !calls_.is_empty() || involves_saga() || locks_.were_requested();
+
   // Phase one. Only a decision can finish a prepared branch, so do not prepare during an outage. The branch would
   // keep its locks, and the caller would wait for the outcome.
-  const bool has_remote_branches = !calls_.remote_branches().empty();
-  const bool needs_decision = has_remote_branches || involves_saga() || locks_.were_requested();
   if (needs_decision || branches_.may_prepare()) context_.await_session();
 
   const std::vector<Enlisted*> prepared = prepare();
@@ -94,7 +95,7 @@ void NativeInitiator::commit_two_phase() {
   }
 
   // A follower of 0.1.0 does not count the unfinished branches, but redirects a request that waits.
-  const bool may_be_unfinished = has_waited ? response->unfinished > 0 : has_remote_branches;
+  const bool may_be_unfinished = has_waited ? response->unfinished > 0 : !calls_.remote_branches().empty();
   if (may_be_unfinished) await_commit(commit_request(prepared));
 }
 

@@ -7,7 +7,7 @@ import threading
 import time
 
 from address import Address
-from conformance.calls import Caller, Journal, in_sequence
+from conformance.calls import Caller, Journal, fake_service, in_sequence, send
 from conformance.containment.scenarios import ContainmentTest, nightly_except, undecided
 from conformance.fixture import background, for_each_sdk, nightly, on_postgres, servers
 from conformance.fleet import Fleet
@@ -166,6 +166,22 @@ class LateVote(CallsTest):
         self.assertEqual((journal.final(other), journal.final(service)), ([], []))
 
     @on_postgres
+    def test_only_branch_that_a_gateway_has_dropped_fails_the_commit(self, bank, initiator, service):
+        warm_up(bank, service)
+        journal = Journal(bank)
+
+        def respond_for_a_reader(headers, _):
+            context = {name: value for name, value in headers.items() if name.lower().startswith("vow-")}
+            reply = send(service, "/serve", {"xa": [journal.write("dropped")]}, context)
+            return reply.status, {"vow-branches": "1", "vow-resources": "1"}, b""
+
+        with fake_service(respond_for_a_reader) as url:
+            response = run(initiator, {"call": {"url": url, "work": {}}}, attempts=1)
+
+        self.assertEqual((response["outcome"], response.get("code")), ("rolled_back", "VOW-2105"), response)
+        self.assertEqual(journal.final(service), [])
+
+    @on_postgres
     def test_rollback_before_the_prepare_frees_the_rows(self, bank, _, service):
         with responded(bank, service, {"xa": [LOCK_ACCOUNT]}) as caller:
             caller.roll_back()
@@ -218,8 +234,22 @@ class LateVote(CallsTest):
             time.sleep(0.3)
         copy.result()
 
+        # The copy may also prepare first, which fails the commit.
         verdict = caller.commit()
         self.assertEqual(journal.final(service), ["once"] if verdict == "committed" else [])
+
+    @on_postgres
+    def test_duplicate_of_a_request_that_has_voted_does_not_fail_the_commit(self, bank, _, service):
+        journal = Journal(bank)
+        work = {"xa": [journal.write("once")]}
+
+        with responded(bank, service, work, path=1) as caller:
+            pass
+        await_votes(bank, caller)
+        caller.call(service, "/serve", work, path=1, is_lost=True)
+
+        self.assertEqual(caller.commit(), "committed", caller.outcome)
+        self.assertEqual(journal.final(service), ["once"])
 
     @on_postgres
     def test_vote_outlasts_its_session(self, bank, _, service):

@@ -205,9 +205,11 @@ class Attempt extends BaseTransaction {
     }
 
     await this.prepareBranches();
+
+    // Even a call that lists no branch needs the leader, which knows any that a gateway has dropped from the response.
     if (this.isRegistered) {
       await this.#voteAsRegistered();
-    } else if (this.preparations.length === 0 && this.#sagas.length === 0) {
+    } else if (this.calls.count === 0 && this.preparations.length === 0 && this.#sagas.length === 0) {
       return;
     }
     await this.span("vow.decision", "committed", () => this.#requestCommit());

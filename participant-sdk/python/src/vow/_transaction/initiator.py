@@ -83,8 +83,9 @@ class Initiator(Attempt):
 
     @property
     def _needs_verdict(self) -> bool:
-        # A registered transaction may have branches that this process does not know.
-        return bool(self.is_registered or self._preparations() or self._sagas)
+        # A registered transaction may have branches that this process does not know. So may one that has made a call,
+        # because a gateway can drop them from the response.
+        return bool(self.is_registered or self._branches or self.calls.begun or self._sagas)
 
     def start_saga(self, request: dict[str, Any], key: str | None) -> str:
         if self.is_registered:

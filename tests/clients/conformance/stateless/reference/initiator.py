@@ -53,7 +53,7 @@ class _Attempt:
             self._roll_back(error)
             raise
 
-        needs_commit = transaction.is_registered or transaction.preparations() or transaction.sagas
+        needs_commit = transaction.is_registered or transaction.calls or transaction.preparations() or transaction.sagas
         unfinished = self._commit() if needs_commit else 0
 
         transaction.visible = unfinished == 0

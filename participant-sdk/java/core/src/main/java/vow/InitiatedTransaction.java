@@ -143,9 +143,11 @@ final class InitiatedTransaction extends Transaction {
     }
 
     branches.prepare();
+
+    // Even a call that lists no branch needs the leader, which knows any that a gateway has dropped from the response.
     if (isRegistered()) {
       voteAsRegistered();
-    } else if (calls.allPreparations().isEmpty() && sagas.isEmpty()) {
+    } else if (calls.count() == 0 && calls.allPreparations().isEmpty() && sagas.isEmpty()) {
       return;
     }
 
