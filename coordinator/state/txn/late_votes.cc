@@ -108,8 +108,8 @@ Response OpenTransactions::update_late_vote(const Vote& vote, Transaction& trans
   return {Verdict::accepted};
 }
 
-// An initiator that knows no branch sends no request, so a transaction without any would stay open until its deadline.
-// Nothing has been reported about it, and it is as if the leader had never seen it.
+// A transaction without any branch need not use its initiator's quota. Nothing has been reported about it, and it is as
+// if the leader had never seen it.
 void OpenTransactions::remove_late_vote(const Vote& vote, Transaction& transaction) {
   std::erase_if(transaction.branches,
                 [&](const OpenBranch& branch) { return branch.preparation == vote.preparation; });

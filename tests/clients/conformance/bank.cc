@@ -379,9 +379,22 @@ class Bank {
   }
 
   std::string write_local(const Object& request) {
+    if (request.optValue("plain", false)) return write_without_sdk(request);
+
     // A function that cannot run again would wait until an outage is certain, because it might need the coordinator.
     const vow::run_options options{.retry = {.max_attempts = 2}};
     client_.run("local", options, [&](vow::tx& tx) { run_in_branch_(tx, request.get("sql")); });
+    return to_json({{"outcome", "committed"}});
+  }
+
+  std::string write_without_sdk(const Object& request) {
+    const std::lock_guard guard(mutex_);
+    if (!plain_connection_) plain_connection_.emplace(Environment::get("BANK_DATABASE"));
+
+    pqxx::work db(*plain_connection_);
+    const Array::Ptr statements = request.getArray("sql");
+    for (const Var& sql : *statements) execute(db, sql.toString());
+    db.commit();
     return to_json({{"outcome", "committed"}});
   }
 
@@ -448,6 +461,7 @@ class Bank {
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<vow::lock>> locks_;  // guarded by mutex_
   std::map<std::string, AnyReader> readers_;                 // guarded by mutex_
+  std::optional<pqxx::connection> plain_connection_;         // guarded by mutex_
 };
 
 vow::client_options client_options() {

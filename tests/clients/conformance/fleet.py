@@ -34,7 +34,8 @@ class Fleet:
     def plain_request(self, count, account=0):
         """Returns the same with a local transaction in each service."""
         urls = [service.url.replace("/serve", "/local") for service in self.services]
-        return as_request({"url": url, "work": {"sql": [deposit(account)]}, "outside": True} for url in urls[:count])
+        work = {"sql": [deposit(account)], "plain": True}
+        return as_request({"url": url, "work": work, "outside": True} for url in urls[:count])
 
 
 def start_agent(sandbox, cluster, databases, route):

@@ -147,6 +147,30 @@ QUOTA_TEST(Undelivered, transactions.open.max_undelivered) {
   EXPECT_EQ(run(modest, false), Reason::none);
 }
 
+struct RefusalQuota : QuotaTest {
+  RefusalQuota() : QuotaTest([](LeaderOptions& leader) { leader.max_state_bytes = 2u << 20; }) {}
+
+  // Lets a service refuse a late vote in a transaction of `modest`. Returns whether the leader keeps the error.
+  bool keeps_error(txn::SessionNumber service) {
+    const txn::Xid xid = new_xid(modest);
+    const txn::Preparation branch = preparation("a");
+    (void)coordinator().transactions().enlist({xid, branch.branch, "a", service, 0, branch.nonce});
+
+    txn::Vote refusal{xid, branch, "a", txn::VoteKind::refused, {}};
+    refusal.error =
+        std::make_shared<txn::Refusal>(txn::Refusal{"VOW-5217", std::string(1'000, 'x'), "", false});
+    EXPECT_EQ(coordinator().transactions().vote(refusal).verdict, Verdict::accepted);
+    return coordinator().find_refusal(xid) != nullptr;
+  }
+};
+
+TEST_F(RefusalQuota, ChargesTheServiceInsteadOfItsCaller) {
+  const txn::SessionNumber service = open_as(greedy)->session;
+  EXPECT_THAT(successes([&] { return keeps_error(service); }),
+              ::testing::AllOf(::testing::Gt(10), ::testing::Lt(100)));
+  EXPECT_TRUE(keeps_error(open_as(modest)->session));
+}
+
 struct StateQuota : QuotaTest {
   static constexpr double admitted_bytes = 180'000;
   StateQuota() : QuotaTest([](LeaderOptions& leader) { leader.max_state_bytes = 200'000; }) {}

@@ -81,6 +81,18 @@ TEST_F(LateVoteServiceTest, ErrorOfABranchThatWasNotEnlistedIsDropped) {
   EXPECT_EQ(coordinator().find_refusal(xid), nullptr);
 }
 
+TEST_F(LateVoteServiceTest, FullBacklogRejectsEnlistmentsButNotTheirVotes) {
+  const txn::Xid xid = begin();
+  const txn::SessionNumber session = open_session();
+  (void)enlist(xid, "a", session);
+
+  for (std::size_t i = 0; i < max_backlog; ++i) commit(begin_with_votes());
+  node.turn();
+
+  EXPECT_EQ(enlist(begin(), "a", session).verdict, Verdict::overloaded);
+  EXPECT_EQ(vote(xid, "a"), Verdict::accepted);
+}
+
 TEST_F(LateVoteServiceTest, StatelessVoteStillNeedsAnAgent) {
   node.advance(5'000);
   const txn::Xid xid = begin();
