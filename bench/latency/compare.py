@@ -18,7 +18,7 @@ sys.path[:0] = [str(HERE.parents[1]), str(HERE.parents[1] / "tests/clients")]
 
 from bench.rounds import alternate, medians, ratio
 from conformance.fleet import Fleet
-from conformance.sdks import GO, RELEASED_SDKS, previous
+from conformance.sdks import GO, JAVA, RELEASED_SDKS, TYPESCRIPT, previous
 from processes import ROOT
 from servers import Cluster, Postgres, Sandbox
 
@@ -74,8 +74,12 @@ class Comparison:
         self._fleets = {name: Fleet(sandbox, release, cluster, server, max(SERVICE_COUNTS), route)
                         for name, release in releases.items()}
 
+        # Without a JIT compiler, the warm-up only has to open the connections.
+        warmup = options.warmup if sdk in (JAVA, TYPESCRIPT) else options.seconds
         for side in ("vow", "previous", "plain"):
-            self._measure_latency(max(SERVICE_COUNTS), options.warmup, side)
+            self._measure_latency(max(SERVICE_COUNTS), warmup, side)
+        for side in self._fleets:
+            self._measure_throughput(lambda thread: thread, warmup, side)
 
     def latency(self, services):
         measure = functools.partial(self._measure_latency, services, self._options.seconds)
@@ -90,10 +94,7 @@ class Comparison:
                 "added_to_previous": ratio(added("vow"), added("previous"), "ms")[0]}
 
     def throughput(self, choose_account):
-        measure = functools.partial(self._measure_throughput, choose_account)
-        for side in self._fleets:
-            measure(side)  # opens the connections
-
+        measure = functools.partial(self._measure_throughput, choose_account, 2 * self._options.seconds)
         runs = alternate(self._fleets, self._options.rounds, measure)
         return {**{f"{side}_per_second": medians(results)["per_second"] for side, results in runs.items()},
                 "to_previous": ratio(runs["vow"], runs["previous"], "per_second")[0]}
@@ -106,8 +107,8 @@ class Comparison:
             latencies += send_requests(fleet, lambda: request, seconds)
         return {"ms": statistics.median(latencies)}
 
-    def _measure_throughput(self, choose_account, side):
-        fleet, seconds = self._fleets[side], 2 * self._options.seconds
+    def _measure_throughput(self, choose_account, seconds, side):
+        fleet = self._fleets[side]
 
         def send(thread):
             return send_requests(fleet, lambda: fleet.request(2, choose_account(thread)), seconds)
@@ -151,7 +152,7 @@ def draw(results):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--seconds", type=float, default=1, help="duration of each run")
-    parser.add_argument("--warmup", type=float, default=20, help="duration of the unmeasured run of each side")
+    parser.add_argument("--warmup", type=float, default=10, help="duration of each unmeasured run of Java and TypeScript")
     parser.add_argument("--rounds", type=int, default=7, help="runs of each side")
     parser.add_argument("--delay-us", type=int, default=1000, help="round-trip time between any two processes")
     parser.add_argument("--only", choices=SDKS, help="measure only this SDK")

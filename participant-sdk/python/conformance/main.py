@@ -1,6 +1,7 @@
 """The conformance program of the Python SDK. tests/clients/conformance/README.md specifies its behavior."""
 
 import contextlib
+import functools
 import json
 import logging
 import os
@@ -11,6 +12,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 import httpx
+import psycopg
 from enlisted import TENANT, Enlisted
 from httpx import HTTPTransport
 from opentelemetry import context, propagate, trace
@@ -39,6 +41,17 @@ ROUTES: dict[str, Json] = {
 
 def ignoring_errors(condition: object) -> contextlib.AbstractContextManager[None]:
     return contextlib.suppress(Exception) if condition else contextlib.nullcontext()
+
+
+@functools.cache
+def plain_connection() -> psycopg.Connection[Any]:
+    return psycopg.connect(os.environ["BANK_DATABASE"])
+
+
+def write_without_sdk(statements: list[str]) -> None:
+    with plain_connection().transaction():
+        for statement in statements:
+            plain_connection().execute(statement.encode())
 
 
 def run_saga(saga: vow.Saga, elements: list[Json]) -> list[object]:
@@ -225,8 +238,11 @@ class Bank:
         return {"outcome": "committed"}
 
     def local(self, request: Json) -> Json:
-        with self.database.local() as connection:
-            self.execute(connection, request["sql"])
+        if request.get("plain"):
+            write_without_sdk(request["sql"])
+        else:
+            with self.database.local() as connection:
+                self.execute(connection, request["sql"])
         return {"outcome": "committed"}
 
     def outside(self, request: Json) -> Json:

@@ -425,7 +425,20 @@ func (b *bank) writeFenced(ctx context.Context, r request) (object, error) {
 	})
 }
 
+var plainPool = sync.OnceValue(func() *pgxpool.Pool { return newPool(context.Background(), os.Getenv("BANK_DATABASE")) })
+
+func writeWithoutSDK(ctx context.Context, statements []string) error {
+	return pgx.BeginFunc(ctx, plainPool(), func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, strings.Join(statements, ";"))
+		return err
+	})
+}
+
 func (b *bank) writeLocally(ctx context.Context, r request) (object, error) {
+	if r.Plain {
+		return object{"outcome": vow.Committed}, writeWithoutSDK(ctx, r.SQL)
+	}
+
 	err := b.resource.Local(ctx, func(ctx context.Context) error { return b.execAll(ctx, r.SQL) })
 	return object{"outcome": vow.Committed}, err
 }

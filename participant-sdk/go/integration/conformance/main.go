@@ -97,6 +97,7 @@ type request struct {
 	Name, Key, ID, Signal string
 	Token                 uint64 `json:"token,string"`
 	SQL                   []string
+	Plain                 bool
 	Saga, Input, Body     json.RawMessage
 	Readers               []readerRequest
 	LimitMs               time.Duration `json:"limit_ms"`
