@@ -12,7 +12,7 @@ set xlabel "Called services, each of which updates PostgreSQL" textcolor rgb gra
 set ylabel "Added latency in ms" textcolor rgb gray
 set xrange [0.8:8.2]
 set xtics (1, 2, 4, 8)
-set yrange [0:*]
+set yrange [*<0:*]
 set border 3 linecolor rgb gray
 set tics nomirror out textcolor rgb gray
 set grid linetype 1 linewidth 0.3 linecolor rgb gray
