@@ -23,6 +23,7 @@ constexpr std::array all = {
     InjectedBug{"earlier_refusal_ignored",
                 "a commit lists a branch that has refused, and continues without it"},
     InjectedBug{"unlisted_late_vote_ignored", "a commit omits a branch that has responded and not yet voted"},
+    InjectedBug{"copy_replaces_late_vote", "another request votes for a branch that has responded"},
     InjectedBug{"confirms_before_durable", "a participant confirms a commit before it is durable"},
     InjectedBug{"decision_finished_with_branch_open",
                 "a decision is finished when its first branch confirms"},

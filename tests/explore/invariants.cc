@@ -62,12 +62,12 @@ void check_exactness(const World& world, Set decision) {
                                          names_of(decision), names_of(world.listed)));
 }
 
-// The caller relies on a response, even if the commit request omits it. Another copy of the request may stand in.
+// The caller relies on a response, even if the commit request omits it. Another request with its name may have done other work.
 void check_responses(const World& world, std::optional<Set> decision) {
   const bool has_succeeded = decision || (world.reported & reported_nothing_to_commit) != 0;
-  if (world.responded != 0 && has_succeeded && (decision.value_or(0) & all_of_b) == 0)
+  if (has_succeeded && (world.responded & ~decision.value_or(0)) != 0)
     throw InvariantViolation(
-        fmt::format("{} has responded, but the transaction succeeds without `b`", names_of(world.responded)));
+        fmt::format("{} has responded, but the transaction succeeds without it", names_of(world.responded)));
 }
 
 void check_completeness(const World& world, Set decision) {

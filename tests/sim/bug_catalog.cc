@@ -73,6 +73,8 @@ constexpr std::array all = {
                 "a commit lists a branch that has refused, and continues without it"},
     InjectedBug{"unlisted_late_vote_ignored", transactions,
                 "a commit omits a branch that has responded and not yet voted"},
+    InjectedBug{"copy_replaces_late_vote", transactions,
+                "another request votes for a branch that has responded"},
     InjectedBug{"lost_late_vote_awaited", transactions,
                 "a commit waits until its deadline for the late vote of a process that has died"},
     InjectedBug{"failed_write_acknowledged", registers, "a failed log write is acknowledged"},

@@ -187,24 +187,18 @@ void TxnService::save_refusal(const txn::Vote& vote) {
   const txn::OpenBranch* const branch = find_awaited(vote);
   if (branch == nullptr) return;
 
-  // Charge the service, which could otherwise use up the quota of its caller.
+  // Charge the service, which could otherwise use up the quota of its caller. Access control has checked that it owns
+  // the enlisting session, but only an open session has an owner.
+  const txn::SessionNumber session = leader_.local_session(branch->session);
+  if (!leader_.delivery.has_session(session)) return;
+
   Ledger& ledger = leader_.ledger;
-  Account* const account = ledger.owner_of(txn::session_index(branch->session));
+  Account* const account = ledger.owner_of(txn::session_index(session));
   if (!ledger.fits(ledger.usage(Limit::labels), account)) return ledger.count_rejection(Limit::labels);
 
   const std::size_t bytes = vote.error->message.size() + vote.error->remedy.size() + entry_bytes;
-  refusals_.emplace(refusal_key(vote.xid), SavedRefusal{branch->preparation, vote.error,
-                                                        ledger.charge(Limit::labels, account, bytes)});
-}
-
-// A commit withdraws the copies of a request that it does not list, so their errors do not explain its outcome.
-void TxnService::drop_unlisted_refusals(const CommitRequest& commit) {
-  auto [saved, end] = refusals_.equal_range(refusal_key(commit.xid));
-  while (saved != end) {
-    const bool is_listed =
-        std::ranges::find(commit.preparations, saved->second.preparation) != commit.preparations.end();
-    saved = is_listed ? std::next(saved) : refusals_.erase(saved);
-  }
+  refusals_.emplace(refusal_key(vote.xid),
+                    SavedRefusal{vote.error, ledger.charge(Limit::labels, account, bytes)});
 }
 
 std::shared_ptr<const txn::Refusal> TxnService::find_refusal(const txn::Xid& xid) const {
@@ -247,7 +241,6 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const bool is_first = is_open_or_new(xid);
   Result<Charge, txn::Response> admitted = is_first ? admission_.admit(commit, table_.find(xid)) : Charge();
   if (!admitted) return done(admitted.error());
-  if (is_first) drop_unlisted_refusals(commit);
 
   const bool involves_saga = !commit.sagas.empty() || commit.step;
   const txn::Response response =

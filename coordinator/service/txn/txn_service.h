@@ -141,7 +141,6 @@ class TxnService {
   // Returns the enlisted branch whose first vote this is, if its transaction can still commit.
   [[nodiscard]] const txn::OpenBranch* find_awaited(const txn::Vote& vote) const;
   void save_refusal(const txn::Vote& vote);
-  void drop_unlisted_refusals(const CommitRequest& commit);
   void save_details(const txn::Xid& xid, RequestDetails&& details);
   void charge_or_drop_labels(const txn::Xid& xid, RequestDetails& details);
   void propose(txn::Decide decide);
@@ -166,7 +165,6 @@ class TxnService {
   // Kept until the rollback finishes or the decision is applied; if is_retained(), until the commit finishes.
   std::unordered_map<txn::Xid, RequestDetails> details_;
   struct SavedRefusal {
-    txn::Preparation preparation;
     std::shared_ptr<const txn::Refusal> error;
     Charge charge;
   };

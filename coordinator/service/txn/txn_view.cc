@@ -22,7 +22,6 @@ wire::BranchState shown_branch_state(BranchState state) {
     case BranchState::read_only:
       return wire::BranchState::read_only;
     case BranchState::refused:
-    case BranchState::withdrawn:
       return wire::BranchState::refused;
     case BranchState::finished:
       break;

@@ -77,7 +77,6 @@ Response OpenTransactions::commit(const Xid& xid, const std::vector<Preparation>
   if (mismatch != Reason::none) return abort(xid, *transaction, mismatch);
   if (exceeds_resource_limit(*transaction)) return {Verdict::overloaded, Reason::too_many_resources};
 
-  withdraw_unlisted(*transaction, listed);
   const auto may_be_alive = [this](const OpenBranch& branch) {
     return !is_retired(session_index(branch.session));
   };
@@ -375,11 +374,7 @@ void OpenTransactions::instruct(Action action, const Xid& xid, const OpenBranch&
 void OpenTransactions::report_outcome(const Xid& xid, const Transaction& transaction,
                                       const Response& response,
                                       std::optional<std::vector<OpenBranch>> finished) {
-  // The history has no state for a withdrawn branch, which was never a part of the outcome.
   const bool is_finished = finished.has_value();
-  if (is_finished)
-    std::erase_if(*finished, [](const OpenBranch& branch) { return branch.state == BranchState::withdrawn; });
-
   output_.outcome_events.push_back({xid, response, is_finished,
                                     std::move(finished).value_or(std::vector<OpenBranch>()),
                                     transaction.decided});
@@ -421,20 +416,12 @@ bool Transaction::awaits_votes() const {
 }
 
 bool Transaction::includes(const Preparation& preparation) const {
-  return std::ranges::any_of(branches, [&](const OpenBranch& branch) {
-    return branch.preparation == preparation && branch.state != BranchState::withdrawn;
-  });
+  return std::ranges::find(branches, preparation, &OpenBranch::preparation) != branches.end();
 }
 
-OpenBranch* Transaction::find(const Preparation& preparation) {
-  const auto found = std::ranges::find(branches, preparation, &OpenBranch::preparation);
-  return found == branches.end() ? nullptr : &*found;
-}
-
-OpenBranch* Transaction::find_owner(const BranchName& name) {
-  const auto found = std::ranges::find_if(branches, [&](const OpenBranch& branch) {
-    return branch.preparation.branch == name && (!branch.votes_late || branch.state == BranchState::prepared);
-  });
+OpenBranch* Transaction::find(const BranchName& name) {
+  const auto found = std::ranges::find_if(
+      branches, [&](const OpenBranch& branch) { return branch.preparation.branch == name; });
   return found == branches.end() ? nullptr : &*found;
 }
 

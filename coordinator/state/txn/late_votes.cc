@@ -11,9 +11,13 @@
 //       ├───────vote `refused`───▶ refused     the caller has a success without work, so the commit fails
 //       └───────vote `withdrawn`─▶ (removed)   the caller has a failure, so the commit must not list it
 //
-// A proxy can repeat a request, and each copy enlists the same name with its own nonce. The commit lists the copy whose
-// response has arrived, which withdraws the others unless they are prepared. So neither a refusal nor the death of a
-// service aborts the transaction before the commit request shows that the branch matters.
+// Two requests can have the same branch name, each with its own nonce. Usually a proxy has repeated one. But a gateway may
+// also send two different requests with one context, and pass on only the second response. The leader cannot tell these
+// apart, or know whether the first has responded. So the enlistment owns the name, as a vote does: the other request must
+// prepare first, and its vote aborts the transaction.
+//
+// Neither a refusal nor the death of a service aborts the transaction before the commit request. The initiator would
+// learn of that through its next call, whose response cannot have the cause.
 #include <algorithm>
 
 #include "common/base/bug_injection.h"
@@ -26,15 +30,6 @@ using BranchState = OpenBranch::BranchState;
 
 bool is_listed(const OpenBranch& branch, const std::vector<Preparation>& listed) {
   return std::ranges::find(listed, branch.preparation) != listed.end();
-}
-
-// Returns whether the commit lists another copy of the branch. A service of another resource cannot supply one.
-bool has_listed_copy(const Transaction& transaction, const OpenBranch& branch,
-                     const std::vector<Preparation>& listed) {
-  return std::ranges::any_of(transaction.branches, [&](const OpenBranch& other) {
-    return other.preparation.branch == branch.preparation.branch && other.resource == branch.resource &&
-           is_listed(other, listed);
-  });
 }
 
 }  // namespace
@@ -52,9 +47,9 @@ Response OpenTransactions::enlist_late_vote(const Enlistment& enlistment, std::u
 
   // A repeated enlistment has no effect. Neither has one that the vote has overtaken.
   if (transaction != nullptr) {
-    if (const OpenBranch* const branch = transaction->find(preparation)) {
+    if (const OpenBranch* const branch = transaction->find(enlistment.branch)) {
+      if (branch->preparation != preparation) return {Verdict::invalid, Reason::enlistment_mismatch};
       if (branch->resource != enlistment.resource) return abort(xid, *transaction, Reason::vote_mismatch);
-      if (branch->state == BranchState::withdrawn) return {Verdict::rolled_back, Reason::voted_after_commit};
       return {Verdict::accepted};
     }
     if (transaction->state == State::preparing && !VOW_INJECTED_BUG(late_vote_enlists_after_commit))
@@ -73,35 +68,33 @@ Response OpenTransactions::enlist_late_vote(const Enlistment& enlistment, std::u
 
 Response OpenTransactions::update_late_vote(const Vote& vote, Transaction& transaction, OpenBranch& branch,
                                             std::uint64_t now_ms) {
-  // The caller relies on the work of this resource, so the branch cannot turn out to be read-only.
-  const bool is_valid =
-      vote.resource == branch.resource && vote.enlistment == 0 && vote.vote_kind != VoteKind::read_only;
+  // Another request with this name has nothing to withdraw.
+  const bool is_same = vote.preparation == branch.preparation;
+  if (!is_same && vote.vote_kind == VoteKind::withdrawn) return {Verdict::accepted};
+
+  // The caller relies on the work of this request in this resource, so the branch cannot turn out to be read-only.
+  const bool is_valid = (is_same || VOW_INJECTED_BUG(copy_replaces_late_vote)) &&
+                        vote.resource == branch.resource && vote.enlistment == 0 &&
+                        vote.vote_kind != VoteKind::read_only;
   if (!is_valid) return abort(vote.xid, transaction, Reason::vote_mismatch);
 
+  // A branch votes once. After the commit request, which lists it, a withdrawal counts as a refusal.
   const bool is_prepared = vote.vote_kind == VoteKind::prepared;
-  if (branch.state == BranchState::withdrawn)
-    return is_prepared ? Response{Verdict::rolled_back, Reason::voted_after_commit}
-                       : Response{Verdict::accepted};
-
-  // A branch votes once, and only one copy of a request can be prepared.
-  const BranchState failed =
-      vote.vote_kind == VoteKind::refused ? BranchState::refused : BranchState::withdrawn;
-  const BranchState voted = is_prepared ? BranchState::prepared : failed;
+  const BranchState voted = is_prepared ? BranchState::prepared : BranchState::refused;
   if (branch.state == voted) return {Verdict::accepted};
-  const bool is_second_copy = is_prepared && transaction.find_owner(vote.preparation.branch) != nullptr;
-  if (!branch.awaits_vote() || is_second_copy) return abort(vote.xid, transaction, Reason::vote_mismatch);
+  if (!branch.awaits_vote()) return abort(vote.xid, transaction, Reason::vote_mismatch);
 
-  if (voted == BranchState::withdrawn && transaction.state == State::open) {
+  if (vote.vote_kind == VoteKind::withdrawn && transaction.state == State::open) {
     remove_late_vote(vote, transaction);
     return {Verdict::accepted};
   }
 
+  branch.preparation = vote.preparation;
   branch.state = voted;
   branch.session = vote.session;
   branch.voted = {vote.xid, event_ms_};
   if (transaction.state != State::preparing) return {Verdict::accepted};
 
-  // The commit request has listed this branch, or it would be withdrawn.
   if (!is_prepared && !VOW_INJECTED_BUG(late_refusal_ignored))
     return abort(vote.xid, transaction, Reason::vote_refused);
   if (!transaction.awaits_votes()) decide(vote.xid, transaction, now_ms);
@@ -121,20 +114,12 @@ Reason OpenTransactions::compare_late_votes(const Transaction& transaction,
   for (const OpenBranch& branch : transaction.branches) {
     if (!branch.votes_late) continue;
 
-    if (is_listed(branch, listed)) {
-      const bool has_failed = branch.state == BranchState::refused || branch.state == BranchState::withdrawn;
-      if (has_failed && !VOW_INJECTED_BUG(earlier_refusal_ignored)) return Reason::vote_refused;
-    } else if (branch.state != BranchState::withdrawn && !has_listed_copy(transaction, branch, listed)) {
-      if (!VOW_INJECTED_BUG(unlisted_late_vote_ignored)) return Reason::vote_not_listed;
-    }
+    if (!is_listed(branch, listed) && !VOW_INJECTED_BUG(unlisted_late_vote_ignored))
+      return Reason::vote_not_listed;
+    if (branch.state == BranchState::refused && !VOW_INJECTED_BUG(earlier_refusal_ignored))
+      return Reason::vote_refused;
   }
   return Reason::none;
-}
-
-void OpenTransactions::withdraw_unlisted(Transaction& transaction, const std::vector<Preparation>& listed) {
-  for (OpenBranch& branch : transaction.branches) {
-    if (branch.votes_late && !is_listed(branch, listed)) branch.state = BranchState::withdrawn;
-  }
 }
 
 bool OpenTransactions::has_lost_late_vote(const Transaction& transaction, const IsReachable& is_reachable) {

@@ -29,9 +29,8 @@ BranchState state_for_vote(VoteKind vote_kind) {
     case VoteKind::read_only:
       return BranchState::read_only;
     case VoteKind::refused:
-      return BranchState::refused;
     case VoteKind::withdrawn:
-      return BranchState::withdrawn;
+      return BranchState::refused;
   }
   return BranchState::refused;
 }
@@ -69,19 +68,17 @@ Response OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
 
   // Handle a branch that has enlisted its nonce. Any other has nothing to withdraw.
   Transaction* transaction = table_.find(vote.xid);
-  OpenBranch* const same = transaction != nullptr ? transaction->find(vote.preparation) : nullptr;
-  if (same != nullptr && same->votes_late) return update_late_vote(vote, *transaction, *same, now_ms);
+  OpenBranch* const branch = transaction != nullptr ? transaction->find(vote.preparation.branch) : nullptr;
+  if (branch != nullptr && branch->votes_late) return update_late_vote(vote, *transaction, *branch, now_ms);
   if (vote.vote_kind == VoteKind::withdrawn) return {Verdict::accepted};
 
   // Handle a branch that is shared, or has voted before.
-  if (transaction != nullptr) {
-    if (OpenBranch* const owner = transaction->find_owner(vote.preparation.branch))
-      return update_vote(vote, *transaction, *owner, now_ms);
+  if (branch != nullptr) return update_vote(vote, *transaction, *branch, now_ms);
 
-    // Roll back only this branch. The commit request has fixed the set of branches without it, so the others
-    // may still commit.
-    if (transaction->state == State::preparing) return {Verdict::rolled_back, Reason::voted_after_commit};
-  }
+  // Roll back only this branch. The commit request has fixed the set of branches without it, so the others
+  // may still commit.
+  if (transaction != nullptr && transaction->state == State::preparing)
+    return {Verdict::rolled_back, Reason::voted_after_commit};
 
   // Abort on a refusal without checking the quotas, so that overload cannot prevent a rollback.
   if (vote.vote_kind == VoteKind::refused) {
@@ -177,7 +174,7 @@ Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t no
 
   // As for a vote, a duplicate has no effect, and no branch can join once the set is fixed.
   if (transaction != nullptr) {
-    if (const OpenBranch* branch = transaction->find_owner(enlistment.branch)) {
+    if (const OpenBranch* branch = transaction->find(enlistment.branch)) {
       if (branch->enlistment == enlistment.enlistment) return {Verdict::accepted};
       return abort(enlistment.xid, *transaction, Reason::enlistment_mismatch);
     }

@@ -129,8 +129,7 @@ struct OpenBranch {
     prepared,
     read_only,
     refused,
-    finished,   // has confirmed its commit or rollback
-    withdrawn,  // was to vote late, but the commit lists another copy of its request
+    finished,  // has confirmed its commit or rollback
   };
   Preparation preparation;
   std::string resource;
@@ -189,10 +188,8 @@ struct Transaction {
   [[nodiscard]] std::uint32_t unfinished() const;
   [[nodiscard]] bool includes(const Preparation& preparation) const;
   [[nodiscard]] bool awaits_votes() const;
-  // Return the branch with this preparation or name, or null. Copies of a request can enlist one name with several
-  // nonces, so a branch that votes late owns its name only once it is prepared.
-  [[nodiscard]] OpenBranch* find(const Preparation& preparation);
-  [[nodiscard]] OpenBranch* find_owner(const BranchName& name);
+  // Returns the branch with this name, or null.
+  [[nodiscard]] OpenBranch* find(const BranchName& name);
 };
 
 class OpenTransactions {
@@ -352,7 +349,6 @@ class OpenTransactions {
   // Returns the reason why the branches that vote late prevent a commit of `listed`, or `none`.
   [[nodiscard]] static Reason compare_late_votes(const Transaction& transaction,
                                                  const std::vector<Preparation>& listed);
-  static void withdraw_unlisted(Transaction& transaction, const std::vector<Preparation>& listed);
   // Returns whether the commit waits for a vote of a process that has died.
   [[nodiscard]] static bool has_lost_late_vote(const Transaction& transaction,
                                                const IsReachable& is_reachable);

@@ -51,6 +51,7 @@ class ClientCore final : public Runtime, private ProbeTarget {
   void run_parallel(std::vector<std::function<void()>> functions);
 
  private:
+  void await_pending_votes() const;
   // Passes the commands of a poll to their components. Returns whether any command was new.
   bool accept(CoordinatorSession& session, std::vector<wire::Command> commands);
   void die() override;

@@ -252,6 +252,22 @@ class LateVote(CallsTest):
         self.assertEqual(journal.final(service), ["once"])
 
     @on_postgres
+    def test_second_request_with_the_same_context_cannot_replace_the_first(self, bank, _, service):
+        service.database.query(DEFERRED_CHECKS)
+        warm_up(bank, service)
+        journal, caller = Journal(bank), Caller(bank, calls="single")
+
+        # A gateway sends both with one context, and passes on the last response.
+        refusal = service.trap("after", MESSAGES["vote"], lambda: True)
+        first = caller.call(service, "/serve", {"xa": [journal.write("first"), DUPLICATE_KEY]}, path=1, is_lost=True)
+        refusal.wait()
+        second = caller.call(service, "/serve", {"xa": [journal.write("second")]}, path=1)
+
+        self.assertEqual(first.status, 200, first)
+        self.assertGreaterEqual(second.status, 400, second)
+        self.assertEqual((caller.commit(), journal.final(service)), ("rolled_back", []))
+
+    @on_postgres
     def test_vote_outlasts_its_session(self, bank, _, service):
         journal = Journal(bank)
         with responded(bank, service, {"xa": [journal.write("late")]}) as caller:
@@ -269,12 +285,13 @@ class LateVote(CallsTest):
     def test_graceful_restart_loses_no_vote(self, bank, _, service):
         journal = Journal(bank)
         with responded(bank, service, {"xa": [journal.write("late")]}) as caller:
+            committing = background.submit(caller.commit)
             service.process.signal(signal.SIGTERM)
-            time.sleep(1)
+            time.sleep(2)  # longer than a commit waits for the vote of a closed session
 
         service.process.wait()
         service.start()
-        self.assertEqual(caller.commit(), "committed", caller.outcome)
+        self.assertEqual(committing.result(), "committed", caller.outcome)
         self.assertEqual(journal.final(service), ["late"])
 
 

@@ -50,15 +50,18 @@ TEST_F(LateVoteServiceTest, ErrorThatWouldRecurIsKeptUntilTheDeadline) {
   EXPECT_EQ(coordinator().find_refusal(xid), nullptr);
 }
 
-TEST_F(LateVoteServiceTest, ErrorOfABranchThatTheCommitOmitsIsDropped) {
-  const txn::Xid xid = begin();
-  const txn::SessionNumber session = open_session();
-  for (const char* branch : {"a", "b"}) (void)enlist(xid, branch, session);
-  refuse(xid, "a", "VOW-5217", /*retryable=*/false);
-  refuse(xid, "b", "VOW-5023", /*retryable=*/true);
+TEST_F(LateVoteServiceTest, ErrorThatNoOpenSessionPaysForIsDropped) {
+  const txn::SessionNumber open = open_session();
+  const txn::SessionNumber of_other_term(open.value() + (std::uint64_t{1} << 28));
 
-  request_commit(xid, "b");
-  EXPECT_EQ(coordinator().find_refusal(xid)->code, "VOW-5023");
+  for (const txn::SessionNumber session : {txn::SessionNumber(), of_other_term}) {
+    const txn::Xid xid = begin();
+    const txn::Enlistment shared{xid, preparation("a").branch, "a", session, /*enlistment=*/7};
+    ASSERT_EQ(coordinator().transactions().enlist(shared).verdict, Verdict::accepted);
+
+    refuse(xid, "a", "VOW-5217", /*retryable=*/false);
+    EXPECT_EQ(coordinator().find_refusal(xid), nullptr);
+  }
 }
 
 TEST_F(LateVoteServiceTest, CommitWaitsOnlyBrieflyForTheVoteOfAClosedSession) {

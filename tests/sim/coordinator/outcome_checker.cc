@@ -151,8 +151,8 @@ void OutcomeChecker::record_decision(Index at, const txn::Decide& decide) {
   }
 }
 
-void OutcomeChecker::record_response(const txn::Xid& xid, const txn::BranchName& branch) {
-  responded_.emplace(xid, branch);
+void OutcomeChecker::record_response(const txn::Xid& xid, const txn::Preparation& preparation) {
+  responded_.emplace(xid, preparation);
   check_responses(xid);
 }
 
@@ -162,9 +162,10 @@ void OutcomeChecker::check_responses(const txn::Xid& xid) const {
 
   const auto [first, last] = responded_.equal_range(xid);
   for (auto it = first; it != last; ++it) {
-    if (std::ranges::count(decided->branches, it->second, &txn::Preparation::branch) > 0) continue;
-    throw Violation("a decision includes each branch that has responded",
-                    fmt::format("the decision on {} lacks {}", brief(xid), it->second.view()));
+    if (std::ranges::count(decided->branches, it->second) > 0) continue;
+    throw Violation(
+        "a decision includes each branch that has responded",
+        fmt::format("the decision on {} lacks {}", brief(xid), brief(BranchKey{xid, it->second})));
   }
 }
 

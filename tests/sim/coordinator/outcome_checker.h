@@ -7,7 +7,7 @@
 // - A decision is finished, and later compacted, only after all its branches have committed durably.
 // - A successful commit covers exactly the preparations that the initiator listed. If the initiator waited
 //   for phase two, all of them are durable.
-// - A decision includes each branch whose service has responded before its prepare, or a copy of it.
+// - A decision includes each branch whose service has responded before its prepare.
 // - Only a query by a party to an unknown transaction rolls it back.
 // - A cluster never reports an outcome for another cluster's transaction, or for an epoch that never existed.
 // - All of this also holds across restores. Only a restore loses history, and only that of the backup's last term and of
@@ -75,7 +75,7 @@ class OutcomeChecker {
   // Checks the response to an enlistment, which implies less about the transaction.
   void check_enlist_response(NodeId node, const txn::Xid& xid, const txn::Response& response);
   // Records that a service has responded with a success, although the branch has not voted.
-  void record_response(const txn::Xid& xid, const txn::BranchName& branch);
+  void record_response(const txn::Xid& xid, const txn::Preparation& preparation);
   // Records an outcome query by a party to the transaction, which may roll it back.
   void record_involved_query(const txn::Xid& xid) { involved_.insert(xid); }
   void check_command(const BranchKey& key, txn::Action action);
@@ -122,7 +122,7 @@ class OutcomeChecker {
   std::set<std::pair<txn::Xid, txn::BranchName>> forced_;
   std::map<txn::Xid, RollbackReport> rolled_back_;
   std::map<BranchKey, RollbackReport> preparations_rolled_back_;
-  std::multimap<txn::Xid, txn::BranchName> responded_;
+  std::multimap<txn::Xid, txn::Preparation> responded_;
   std::set<txn::Xid> involved_;
   std::set<txn::Xid> in_doubt_;
   std::set<BranchKey> durable_;

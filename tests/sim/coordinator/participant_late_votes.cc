@@ -53,7 +53,7 @@ void Participant::finish_enlisted_work(Attempt attempt) {
   if (!branch_state.may_respond_first) return prepare(attempt);
 
   world_.record_event(Rare::responded_first);
-  checker_.record_response(failure.xid, failure.preparation.branch);
+  checker_.record_response(failure.xid, failure.preparation);
   reply(branch_state, true);
   if (faults_disabled_ || !random_.chance(0.1)) return prepare(attempt);
 

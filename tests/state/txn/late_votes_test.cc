@@ -100,34 +100,34 @@ TEST_F(LateVoteTest, EnlistmentAfterItsVoteHasNoEffect) {
   EXPECT_EQ(state(), "deciding");
 }
 
-TEST_F(LateVoteTest, UnlistedCopyCannotFailTheCommit) {
+TEST_F(LateVoteTest, CopyMustPrepareFirstAndMayFail) {
   (void)enlist_nonce(first);
-  (void)enlist_nonce(copy);
-  (void)enlist_nonce(other);
-  (void)vote(first);
-  EXPECT_EQ(commit({first, other}), pending);
+  EXPECT_EQ(enlist_nonce(copy), (Response{Verdict::invalid, Reason::enlistment_mismatch}));
+  EXPECT_EQ(vote(copy, VoteKind::withdrawn), accepted);
 
-  EXPECT_EQ(vote(copy, VoteKind::refused), accepted);
-  EXPECT_EQ(vote(copy), rolled_back(Reason::voted_after_commit));
-  EXPECT_EQ(vote(other), accepted);
-  EXPECT_EQ(outcome(copy), rolled_back(Reason::preparation_mismatch));
-
-  apply_proposals();
-  EXPECT_EQ(outcome(first), committed(2));
+  EXPECT_EQ(commit({first}), pending);
+  EXPECT_EQ(vote(first), accepted);
+  EXPECT_EQ(state(), "deciding");
 }
 
-TEST_F(LateVoteTest, TwoPreparedCopiesRollBack) {
+TEST_F(LateVoteTest, CopyCannotReplaceARequestThatMayHaveResponded) {
   (void)enlist_nonce(first);
-  (void)enlist_nonce(copy);
-  (void)commit({first, copy});
-  (void)vote(first);
-  EXPECT_EQ(vote(copy), rolled_back(Reason::vote_mismatch, 1));
+  EXPECT_EQ(vote(copy), rolled_back(Reason::vote_mismatch));
+
+  ++xid.sequence;
+  (void)enlist_nonce(first);
+  (void)vote(first, VoteKind::refused);
+  EXPECT_EQ(vote(copy), rolled_back(Reason::vote_mismatch));
 }
 
-TEST_F(LateVoteTest, AnotherResourceCannotSupplyACopy) {
+TEST_F(LateVoteTest, CopyCanReplaceAWithdrawnRequest) {
   (void)enlist_nonce(first);
-  (void)vote_for("money", copy, VoteKind::prepared);
-  EXPECT_EQ(commit({copy}), rolled_back(Reason::vote_not_listed, 1));
+  (void)vote(first, VoteKind::withdrawn);
+  EXPECT_EQ(enlist_nonce(copy), accepted);
+
+  (void)vote(copy);
+  EXPECT_EQ(commit({copy}), pending);
+  EXPECT_EQ(state(), "deciding");
 }
 
 TEST_F(LateVoteTest, AnotherResourceCanNeitherVoteNorWithdraw) {
@@ -162,14 +162,6 @@ TEST_F(LateVoteTest, DeathOfTheServiceFailsALaterCommit) {
   (void)enlist_nonce(first);
   kill_service();
   EXPECT_EQ(commit({first}), rolled_back(Reason::vote_missing));
-}
-
-TEST_F(LateVoteTest, AnotherInstanceCanReplaceADeadOne) {
-  (void)enlist_nonce(first);
-  kill_service();
-  (void)vote(copy);
-  EXPECT_EQ(commit({copy}), pending);
-  EXPECT_EQ(state(), "deciding");
 }
 
 TEST_F(LateVoteTest, DeadlineReportsTheMissingVote) {
