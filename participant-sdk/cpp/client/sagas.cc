@@ -239,7 +239,10 @@ saga_registration client::define_saga(const std::string& name, saga_function fun
   core_->sagas().define(name, std::move(function));
   const auto undefine = [weak = std::weak_ptr<sdk::ClientCore>(core_), name](void*) {
     const auto core = weak.lock();
-    if (core && core->is_owner_process()) core->sagas().undefine(name);
+    if (!core || !core->is_owner_process()) return;
+
+    core->await_pending_votes();
+    core->sagas().undefine(name);
   };
   return saga_registration(std::shared_ptr<void>(nullptr, undefine));
 }

@@ -40,7 +40,6 @@ void ClientCore::add(const ResourceRef& resource) {
   resources_.add(resource, [this](const ResourceRegistry::Entry& entry) { recovery_.run(entry); });
 }
 
-// A removal replaces the session, and the leader soon gives up on the late votes of a closed one.
 void ClientCore::await_pending_votes() const {
   const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(5);
   while (pending_votes_ > 0 && std::chrono::steady_clock::now() < until)

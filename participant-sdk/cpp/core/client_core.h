@@ -37,6 +37,9 @@ class ClientCore final : public Runtime, private ProbeTarget {
   [[nodiscard]] ThreadPool& late_votes() { return late_votes_; }
   [[nodiscard]] std::atomic<std::uint32_t>& pending_votes() { return pending_votes_; }
   static constexpr std::uint32_t max_pending_votes = 8;
+  // Waits up to 5 s for the pending votes. Must precede the removal of a resource or a saga, which replaces the
+  // session: the leader soon gives up on the late votes of a closed one.
+  void await_pending_votes() const;
   [[nodiscard]] bool is_dead() const override { return Runtime::is_dead(); }
 
   // Registers the resource and starts its recovery thread.
@@ -51,7 +54,6 @@ class ClientCore final : public Runtime, private ProbeTarget {
   void run_parallel(std::vector<std::function<void()>> functions);
 
  private:
-  void await_pending_votes() const;
   // Passes the commands of a poll to their components. Returns whether any command was new.
   bool accept(CoordinatorSession& session, std::vector<wire::Command> commands);
   void die() override;
