@@ -23,8 +23,8 @@ std::string lock_and_prepare_sql(const preparation& id) {
 //
 // With a binary log, MariaDB acknowledges a commit before InnoDB has written it, and completes it from that log
 // after a crash. But it does not do so for XA COMMIT ... ONE PHASE: the branch returns as prepared, and
-// recovery would roll it back. The commit of a prepared branch is written at once. Both phases are in one
-// statement, so that the death of the client cannot separate them.
+// recovery would roll it back. The commit of a prepared branch is written immediately. Both phases are in
+// one statement, so that the death of the client cannot separate them.
 std::string one_phase_sql(const preparation& id, bool is_mariadb) {
   const std::string commit = "XA COMMIT " + xa_name(id);
   if (!is_mariadb) return commit + " ONE PHASE";
