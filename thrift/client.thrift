@@ -542,6 +542,11 @@ struct OpenSessionRequest {
   7: optional list<i32> superseded_incarnations (count = "1000"),
   /** True if the session only saves round trips. The leader rejects it long before it reaches its limits. */
   8: optional bool is_optional,
+  /**
+   * True if the process serves only the `tcc` actions of its resources, and leaves their prepared `xa` branches to an
+   * agent.
+   */
+  9: optional bool is_stateless,
   /** Set if the process serves branches of registered transactions. */
   30: optional RegisteredParticipant participant,
 }
@@ -816,6 +821,11 @@ struct ReconcileRequest {
    * outbox. Truncated to 500 bytes.
    */
   15: optional string outbox_conflict,
+  /**
+   * True if the request lists only barrier rows. It then changes only the findings about those, and clears them only if
+   * it is a whole scan in one page.
+   */
+  16: optional bool is_stateless,
 }
 
 /** Operation that a participant must perform on a branch that it has found. Clients treat unknown values as `keep`. */
@@ -1450,6 +1460,8 @@ struct ResourceInfo {
   12: i64 agents = 0,
   /** True if the oldest command is one that an agent cannot execute. */
   13: bool needs_service = false,
+  /** Number of the instances that cannot finish prepared `xa` branches. */
+  14: i64 stateless = 0,
 }
 
 /** Resources known to one node. Only the leader tracks resources. */

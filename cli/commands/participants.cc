@@ -54,9 +54,13 @@ std::string resource_warnings(const std::vector<wire::ResourceInfo>& resources) 
   std::string warning_text;
   for (const wire::ResourceInfo& resource : resources) {
     const std::string name = sanitize(resource.resource);
-    if (resource.backlog > 0 && resource.instances == (resource.needs_service ? resource.agents : 0)) {
-      warning_text += fmt::format("{} commands are queued for {}, but {} serves it.\n", resource.backlog,
-                                  name, resource.agents > 0 ? "only an agent" : "no process");
+    const std::int64_t unable = resource.needs_service ? resource.agents : resource.stateless;
+    if (resource.backlog > 0 && resource.instances == unable) {
+      const char* const absent = unable == 0              ? "no process"
+                                 : resource.needs_service ? "only an agent"
+                                                          : "no agent";
+      warning_text +=
+          fmt::format("{} commands are queued for {}, but {} serves it.\n", resource.backlog, name, absent);
     }
     if (resource.failing > 0) {
       warning_text +=

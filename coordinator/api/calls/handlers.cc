@@ -86,6 +86,7 @@ OpenSessionRequest to_open_request(const wire::OpenSessionRequest& request, cons
   if (request.__isset.known_epoch) open.known_epoch = request.known_epoch;
   open.superseded_incarnations = request.superseded_incarnations;
   open.is_agent = request.is_agent;
+  open.is_stateless = request.is_stateless && !request.is_agent;
   open.is_optional = request.is_optional;
 
   for (const wire::ServedResource& item : request.resources)

@@ -75,7 +75,10 @@ class LeaderContext {
     if (vote.vote_kind != txn::VoteKind::prepared) return false;
     if (delivery.is_blocked(vote.resource, vote.preparation)) return true;
     if (!vote.is_stateless) return false;
-    if (!delivery.is_served(vote.resource, vote.preparation)) return true;
+
+    // The voter of a `tcc` branch finishes it, even if it is between two sessions now.
+    const bool needs_agent = !vote.preparation.branch.is_barrier();
+    if (needs_agent && !delivery.is_served(vote.resource, vote.preparation)) return true;
 
     // A database keeps its registration after the resource has moved to another one.
     return vote.table_id != 0 && rejects_database(vote);

@@ -336,8 +336,8 @@ void Delivery::assign_waiting(Resource& resource) {
   };
 
   for (; has_budget(); consume_budget()) {
-    StateList* older = &resource.waiting_for_any;
-    StateList* newer = &resource.waiting_for_service;
+    StateList* older = &resource.waiting_xa;
+    StateList* newer = &resource.waiting_callbacks;
     if (waiting_since_ms(*newer) < waiting_since_ms(*older)) std::swap(older, newer);
     if (!assign_first(*older) && !assign_first(*newer)) return;
   }

@@ -16,6 +16,7 @@ void Delivery::open(txn::SessionNumber number, const OpenSessionRequest& request
   Session& session = sessions_.add(number);
   session.process = request.process;
   session.is_agent = request.is_agent;
+  session.is_stateless = request.is_stateless;
   session.participant_id = request.participant_id.value_or(0);
   if (session.participant_id != 0) participants_[session.participant_id] = number;
   session.report_timeout_ms =
@@ -58,6 +59,7 @@ void Delivery::add_instances(Session& session, const OpenSessionRequest& request
     if (instances.empty()) ++served_count_;
     instances.push_back({session.number, weight, index, process_hash, &session.load});
     if (session.is_agent) ++resources_[resource].agents;
+    if (session.is_stateless) ++resources_[resource].stateless;
     if (resources_[resource].has_waiting()) mark_freed(session);
   }
 }
@@ -121,6 +123,7 @@ void Delivery::remove_instance(const Session& session, const InstanceRef& served
   instances.pop_back();
   if (instances.empty()) --served_count_;
   if (session.is_agent) --resources_[served.resource].agents;
+  if (session.is_stateless) --resources_[served.resource].stateless;
 
   const bool keep_for_diagnostics =
       !resources_[served.resource].lost_process.empty() && resources_.size() <= Resources::max_unused;

@@ -66,12 +66,17 @@ std::size_t DeliveryState::agent_count(const std::string& name) const {
   return number ? resources_[*number].agents : 0;
 }
 
+std::size_t DeliveryState::recoverer_count(const std::string& name) const {
+  const auto number = resources_.find(name);
+  return number ? resources_[*number].instances.size() - resources_[*number].stateless : 0;
+}
+
 bool DeliveryState::is_served(const std::string& name, const WorkKey& key) const {
   const auto number = resources_.find(name);
   if (!number) return false;
 
   const Resource& resource = resources_[*number];
-  return resource.instances.size() > (key.is_prepared_xa() ? 0 : resource.agents);
+  return resource.instances.size() > (key.is_prepared_xa() ? resource.stateless : resource.agents);
 }
 
 std::size_t DeliveryState::served_count_with(const std::vector<ServedResource>& resources) const {
@@ -136,6 +141,7 @@ std::vector<ResourceInfo> DeliveryState::resources(std::uint64_t now_ms) const {
     info.resource = resource.name;
     info.instances = number(resource.instances.size());
     info.agents = number(resource.agents);
+    info.stateless = number(resource.stateless);
     info.needs_service = oldest != nullptr && !oldest->key.is_prepared_xa();
     info.backlog = number(resource.backlog.size());
     info.failing = number(resource.failing);
@@ -173,7 +179,7 @@ void DeliveryState::check_lists() const {
     VOW_CHECK(failing == resource.failing, "{} has {} failing commands but its counter is {}", resource.name,
               failing, resource.failing);
 
-    for (const StateList* list : {&resource.waiting_for_any, &resource.waiting_for_service}) {
+    for (const StateList* list : {&resource.waiting_xa, &resource.waiting_callbacks}) {
       waiting += list->size();
       for (Slot slot = list->front(); slot != no_slot; slot = StateList::next(table_, slot)) {
         VOW_CHECK(table_[slot].state == CommandState::waiting,
@@ -254,17 +260,21 @@ void DeliveryState::check_instances() const {
   resources_.for_each([&](const Resource& resource) {
     instances += resource.instances.size();
     std::size_t agents = 0;
+    std::size_t stateless = 0;
     for (const Instance& instance : resource.instances) {
-      const bool is_agent = sessions_.find(instance.session)->is_agent;
-      agents += is_agent ? 1 : 0;
+      const Session& session = *sessions_.find(instance.session);
+      agents += session.is_agent ? 1 : 0;
+      stateless += session.is_stateless ? 1 : 0;
 
-      const std::size_t waiting =
-          resource.waiting_for_any.size() + (is_agent ? 0 : resource.waiting_for_service.size());
+      const std::size_t waiting = (session.is_stateless ? 0 : resource.waiting_xa.size()) +
+                                  (session.is_agent ? 0 : resource.waiting_callbacks.size());
       VOW_CHECK(waiting == 0 || !has_capacity(*instance.load) || !freed_.empty(),
                 "{} commands for {} wait while an instance could take them", waiting, resource.name);
     }
     VOW_CHECK(agents == resource.agents, "{} has {} agents, but its counter is {}", resource.name, agents,
               resource.agents);
+    VOW_CHECK(stateless == resource.stateless, "{} has {} stateless instances, but its counter is {}",
+              resource.name, stateless, resource.stateless);
   });
 
   // Check the totals.

@@ -88,6 +88,8 @@ class DeliveryState {
   [[nodiscard]] bool has_commands(const std::string& name) const;
   // Returns the number of the instances that are agents.
   [[nodiscard]] std::size_t agent_count(const std::string& name) const;
+  // Returns the number of the instances that scan for prepared `xa` branches, and can finish them.
+  [[nodiscard]] std::size_t recoverer_count(const std::string& name) const;
   // Returns true if an instance of the resource can execute the command for this work.
   [[nodiscard]] bool is_served(const std::string& name, const WorkKey& key) const;
   [[nodiscard]] std::size_t resource_count() const { return resources_.size(); }

@@ -17,12 +17,13 @@ namespace vow::services {
 struct Resource {
   std::string name;
   Instances instances;
-  std::size_t agents = 0;  // among the instances
+  std::size_t agents = 0;     // among the instances
+  std::size_t stateless = 0;  // among the instances
   std::unique_ptr<Balancer> balancer;
-  // The commands for which no instance has capacity. Those that an agent cannot execute have their own list,
-  // so that they do not hold up the others while the service is down.
-  StateList waiting_for_any;
-  StateList waiting_for_service;
+  // The commands for which no instance has capacity. An agent executes only the first kind, and a stateless
+  // participant only the second. With one list, the absence of either would hold up the commands for the other.
+  StateList waiting_xa;
+  StateList waiting_callbacks;
   AgeList backlog;  // all pending commands, oldest first
   std::size_t failing = 0;
   std::size_t stuck = 0;  // among the failing commands
@@ -41,9 +42,9 @@ struct Resource {
   }
 
   [[nodiscard]] StateList& waiting_list(const WorkKey& key) {
-    return key.is_prepared_xa() ? waiting_for_any : waiting_for_service;
+    return key.is_prepared_xa() ? waiting_xa : waiting_callbacks;
   }
-  [[nodiscard]] bool has_waiting() const { return !waiting_for_any.empty() || !waiting_for_service.empty(); }
+  [[nodiscard]] bool has_waiting() const { return !waiting_xa.empty() || !waiting_callbacks.empty(); }
   [[nodiscard]] bool is_unused() const { return instances.empty() && backlog.empty(); }
 };
 

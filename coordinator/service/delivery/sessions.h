@@ -41,6 +41,7 @@ struct Session {
   txn::SessionNumber number;
   std::string process;
   bool is_agent = false;
+  bool is_stateless = false;
   std::uint64_t participant_id = 0;
   std::optional<std::string> host;  // set for a participant in registered transactions
   std::uint64_t report_timeout_ms = 0;
@@ -58,7 +59,9 @@ struct Session {
   bool is_ready = false;  // is in Delivery::ready_
   bool is_freed = false;  // is in DeliveryState::freed_
 
-  [[nodiscard]] bool can_execute(const WorkKey& key) const { return !is_agent || key.is_prepared_xa(); }
+  [[nodiscard]] bool can_execute(const WorkKey& key) const {
+    return key.is_prepared_xa() ? !is_stateless : !is_agent;
+  }
   // Returns null if the session does not serve the resource.
   [[nodiscard]] const InstanceRef* find_instance(Resources::Number resource) const {
     const auto it =

@@ -133,7 +133,7 @@ void RecoveryService::judge(const wire::CheckDatabaseRequest& check, ScanReport&
 
   // A stateless participant checks each connection only once, so it needs a verdict that rests on a running agent.
   response.is_provisional = leader_.awaits_sessions() || known.record().is_restored ||
-                            leader_.delivery.instance_count(check.resource) == 0;
+                            leader_.delivery.recoverer_count(check.resource) == 0;
   if (check.role.empty()) return;
 
   const RoleUse use{check.role, check.is_superuser, reporter, check.process, now_ms};
@@ -157,7 +157,7 @@ bool RecoveryService::may_replace_database(const std::string& resource, Reporter
 
 bool RecoveryService::accept_scan(const ReconcileRequest& request) {
   const wire::ReconcileRequest& scan = request.scan;
-  if (scan.table_id == 0) return true;
+  if (scan.table_id == 0 || scan.is_stateless) return true;  // The latter has checked its connection.
 
   ScanReport* const report = reports_.touch(scan.resource, request.principal, leader_.monotonic_ms());
   if (report == nullptr) return true;

@@ -222,6 +222,7 @@ void RecoveryService::replicate_now(const std::string& resource, Callback<void> 
 
 void RecoveryService::on_session_opened(const OpenSessionRequest& request) {
   ++expected_sessions_;
+  if (request.is_stateless) return;  // Its resources are those of an agent.
 
   const std::string principal = request.caller ? request.caller->principal : std::string();
   for (const ServedResource& served : request.resources) {
@@ -263,8 +264,10 @@ void RecoveryService::tick() {
 }
 
 Presence RecoveryService::presence_of(const std::string& resource) const {
+  // A stateless participant complements an agent, but alone it would leave the prepared branches unattended.
+  if (leader_.delivery.recoverer_count(resource) == 0) return Presence::none;
+
   const std::size_t instances = leader_.delivery.instance_count(resource);
-  if (instances == 0) return Presence::none;
   return instances > leader_.delivery.agent_count(resource) ? Presence::service : Presence::agent;
 }
 

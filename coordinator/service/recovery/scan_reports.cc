@@ -99,6 +99,16 @@ void merge_partial_scan(ScanReport& report, ScanReport::Groups&& seen) {
   }
 }
 
+// Records the request of a stateless participant, which complements the agent's scans. Only the participant tries to
+// finish barrier rows, and only the agent sees everything else.
+void record_barrier_rows(ScanReport& report, const wire::ReconcileRequest& scan, ScanReport::Groups&& seen) {
+  if (scan.page == 1 && !scan.has_more && scan.error.empty())
+    std::erase_if(report.stuck, [](const auto& group) { return group.first.is_barrier; });
+
+  if (!seen.empty()) report.process = scan.process;
+  merge_partial_scan(report, std::move(seen));
+}
+
 // Notes in the scan in progress if its page shows that a branch from before the need may still be prepared.
 void compare_with_need(ScanReport& report, const wire::ReconcileRequest& scan,
                        const std::vector<Ruling>& rulings) {
@@ -256,8 +266,13 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
     report->charge = ledger_.charge(Limit::scan_reports, ledger_.account(request.principal), 1);
   }
 
-  report->process = scan.process;
   report->heard_at_ms = now_ms;
+  if (scan.is_stateless) {
+    record_barrier_rows(*report, scan, std::move(seen));
+    return true;
+  }
+
+  report->process = scan.process;
   report->interval_ms = std::min(static_cast<std::uint64_t>(scan.interval_ms), stuck_retention_ms);
   record_health(*report, scan, now_ms);
   record_outbox(*report, scan, now_ms);

@@ -239,7 +239,13 @@ bool diagnose_backlog(const ResourceInfo& resource, Findings& findings) {
       "{} waited for {}{}", subject, resource.backlog == 1 ? "" : "up to ", format_age(resource.oldest_ms));
 
   // Report the most specific cause. A missing participant is critical only for branches, which hold locks.
-  if (resource.instances == (resource.needs_service ? resource.agents : 0)) {
+  if (!resource.needs_service && resource.stateless > 0 && resource.instances == resource.stateless) {
+    add_finding(
+        findings, "participant_down", Severity::critical,
+        fmt::format("No agent serves {}: {}.", resource.resource, waiting),
+        "Start its agent, or check the agent's connection to the coordinators. Pending work then completes "
+        "automatically; until then its rows stay locked.");
+  } else if (resource.instances == (resource.needs_service ? resource.agents : 0)) {
     const char* const absent = resource.agents > 0 ? "Only an agent, which runs no callbacks," : "No process";
     add_finding(
         findings, "participant_down", is_step ? Severity::warning : Severity::critical,

@@ -72,9 +72,10 @@ struct OpenSessionRequest {
   // For a participant in registered transactions, whose `resources` are routes (routes.h): its connection id,
   // or 0.
   std::optional<std::uint64_t> participant_id{};
-  std::string host{};        // of such a participant, for its quotas
-  bool is_agent = false;     // the process can only finish prepared `xa` branches
-  bool is_optional = false;  // the session only saves round trips
+  std::string host{};         // of such a participant, for its quotas
+  bool is_agent = false;      // the process can only finish prepared `xa` branches
+  bool is_stateless = false;  // the process can execute everything else
+  bool is_optional = false;   // the session only saves round trips
 };
 
 struct ReconcileRequest {

@@ -82,7 +82,7 @@ const std::map<std::string, Example>& examples() {
        {"/v1/sessions",
         R"({"process":"p","resources":[{"resource":"db","weight":2},{"resource":"b"}],"steps":["b/c"],"sagas":["t"],)"
         R"("participant":{"application":"shop","connection_id":"3","resources":["db"]},)"
-        R"("is_agent":false,"is_optional":false,"superseded_incarnations":[7],)"
+        R"("is_agent":false,"is_optional":false,"is_stateless":false,"superseded_incarnations":[7],)"
         R"("known_epoch":{"incarnation":1,"term":1,"epoch":1}})"}},
       {"DELETE /v1/sessions/{session}", {"/v1/sessions/1", ""}},
       {"POST /v1/sessions/{session}/poll",
@@ -99,7 +99,7 @@ const std::map<std::string, Example>& examples() {
        {"/v1/reconcile",
         R"({"resource":"r","process":"p","branches":[{"name":"n","state":"in_use","age_ms":1}],)"
         R"("page":1,"has_more":true,"error":"e","min_age_ms":1,"interval_ms":1,"write_error":"w","table_id":-1,)"
-        R"("outbox_conflict":"c",)"
+        R"("outbox_conflict":"c","is_stateless":false,)"
         R"("is_agent":true,"lacks_commits":true,"binlog":{"working_tables":"t","readers":"r"},)"
         R"("outbox":{"messages":2,"oldest_ms":1,"blocked":1,"blocked_id":"i","blocked_topic":"t","error":"e"}})"}},
       {"GET /v1/history",

@@ -59,6 +59,21 @@ TEST_F(DeliveryAgent, RollbackOfASharedBranchStaysWithItsStatelessParticipant) {
   EXPECT_EQ(sequences(stateless), Sequences{1});
 }
 
+TEST_F(DeliveryAgent, StatelessParticipantGetsOnlyTheOtherCommands) {
+  constexpr std::uint64_t stateless = 3;
+  const OpenSessionRequest request{.process = "java", .resources = {{"stock", 1}}, .is_stateless = true};
+  delivery->open(txn::SessionNumber(stateless), request, now);
+
+  enqueue(make_command(txn::Action::commit, 1, make_preparation("a"), /*voter=*/stateless));
+  enqueue(make_tcc_commit(2));
+  enqueue(make_command(txn::Action::rollback, 3, make_preparation("a")));
+  delivery->enqueue(make_xid(4), StepKey(), txn::Action::execute_step, "stock", now);
+  EXPECT_EQ(sequences(stateless), (Sequences{2, 4}));
+
+  open_agent();
+  EXPECT_EQ(sequences(agent), (Sequences{1, 3}));
+}
+
 class DeliveryTwoAgents : public DeliveryAgent {
  protected:
   static constexpr std::uint64_t other = 3;

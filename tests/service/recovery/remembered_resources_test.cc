@@ -516,6 +516,23 @@ TEST_F(RememberedResourcesTest, AgentClearsNoFindingAboutBarrierRows) {
   EXPECT_THAT(finding_kinds(), IsEmpty());
 }
 
+TEST_F(RememberedResourcesTest, StatelessParticipantClearsOnlyFindingsAboutBarrierRows) {
+  const txn::Xid xid = begin();
+  roll_back(xid);
+  send_scan(service_scan({found_branch(xid, "a", "xa fails"), found_branch(xid, "-t", "cancel fails")}));
+
+  auto scan = service_scan();
+  scan.scan.__set_is_stateless(true);
+  scan.scan.has_more = true;
+  send_scan(scan);
+  EXPECT_EQ(metric_value("vow_recovery_stuck_branches"), 2);
+
+  scan.scan.has_more = false;
+  send_scan(scan);
+  ASSERT_THAT(finding_kinds(), ElementsAre("branch_stuck"));
+  EXPECT_EQ(current_status().findings.at(0).error, "xa fails");
+}
+
 class UnfinalizedResourcesTest : public RememberedResourcesTest {
  protected:
   UnfinalizedResourcesTest() : RememberedResourcesTest(/*cluster_version=*/1) { node.upgrade(2); }

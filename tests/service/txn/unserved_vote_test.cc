@@ -60,6 +60,18 @@ TEST_F(UnservedVoteTest, IsAcceptedOnceTheAgentHasReconnected) {
   EXPECT_EQ(poll(agent).commands.at(0).action, txn::Action::commit);
 }
 
+TEST_F(UnservedVoteTest, AProcessThatServesOnlyActionsIsNoAgent) {
+  node.advance(reconnect_ms);
+  const OpenSessionRequest request{.process = "java", .resources = {{"db", 1}}, .is_stateless = true};
+  ASSERT_TRUE(coordinator().sessions().open_session(request));
+  EXPECT_EQ(send(stateless_vote(begin())), unserved(0));
+}
+
+TEST_F(UnservedVoteTest, ATryNeedsNoAgent) {
+  node.advance(reconnect_ms);
+  EXPECT_EQ(send(stateless_vote(begin(), "-a")).verdict, Verdict::accepted);
+}
+
 TEST_F(UnservedVoteTest, RollsBackTheWholeTransactionForGood) {
   node.advance(reconnect_ms);
   const txn::Xid xid = begin();
