@@ -264,6 +264,7 @@ JAVA_HEADER = f"""\
 // {NOTICE}
 package vow.internal;
 
+import static vow.Outcome.COMMITTED;
 import static vow.Outcome.ROLLED_BACK;
 import static vow.Outcome.UNKNOWN;
 

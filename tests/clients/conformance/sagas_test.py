@@ -37,6 +37,10 @@ class ApprovedTransfer:
 
 
 class Sagas(ConformanceTest):
+    def assert_effect(self, program, transfer, effect):
+        """Checks the trace of an effect. The programs of the stateless SDKs have no tracer."""
+        self.assertEqual(program.database.trace(transfer, effect), "" if program.sdk.is_stateless else transfer.trace)
+
     @on_each_database
     def test_steps_complete_in_the_trace_of_the_start(self, bank, first, _):
         transfer = bank.transfer("saga")
@@ -44,7 +48,7 @@ class Sagas(ConformanceTest):
         self.assertEqual(transfer.wait(first, saga).get("state"), "completed")
         self.assertEqual(transfer.start(first, transfer.definition()), saga)
         for program in bank.programs:
-            self.assertEqual(program.database.trace(transfer, "execute"), transfer.trace)
+            self.assert_effect(program, transfer, "execute")
 
     @on_each_database
     def test_refusal_compensates_the_earlier_step(self, bank, first, second):
@@ -52,7 +56,7 @@ class Sagas(ConformanceTest):
             transfer = bank.transfer("saga")
             arguments = (first.name, transfer.steps(refuse=True)) if is_code else (transfer.definition(refuse=True),)
             self.assertEqual(transfer.wait(second, transfer.start(second, *arguments)).get("state"), "compensated")
-            self.assertEqual(first.database.trace(transfer, "compensate"), transfer.trace)
+            self.assert_effect(first, transfer, "compensate")
             self.assertNotIn(transfer.id, second.database.effects())
 
     @on_postgres
@@ -66,7 +70,7 @@ class Sagas(ConformanceTest):
     def bank_with_empty_status(self):
         # On the shared cluster, the findings about earlier tests' programs could fill the status.
         bank = self.private_bank("status")
-        self.populate(bank, "sqlite")
+        self.populate(bank, "postgres" if self.sdk.is_stateless else "sqlite")
         return bank
 
     def assert_stalls(self, bank, saga, error):

@@ -13,7 +13,8 @@ class Sdk:
     command: tuple
     listener: str = "http.listen"  # the port of a node that the SDK uses
     xa_databases: tuple = ("postgres", "mysql")
-    is_stateless: bool = False  # it has only `xa`, and an agent finishes its branches
+    is_stateless: bool = False  # an agent finishes its `xa` branches
+    has_callbacks: bool = True  # it has TCC, served steps, sagas as code and named locks
     quick_databases: tuple = ("postgres", "mysql")  # the quick run repeats a scenario only on these
     is_ambient: bool = True  # the transaction travels in a context, and not in an argument of its own
     control_option: str = ""  # the option that BANK_CONTROL_DATABASE sets
@@ -24,7 +25,7 @@ class Sdk:
         return [database for database in self.xa_databases if database != "sqlite"]
 
     def modes(self, database):
-        if self.is_stateless:
+        if not self.has_callbacks:
             return ("xa",)
         return ("xa", "tcc") if database in self.xa_databases else ("tcc",)
 
@@ -58,7 +59,7 @@ TYPESCRIPT = Sdk("Typescript", ("node", "--enable-source-maps", TYPESCRIPT_BANK)
 # These run only the scenarios in stateless/.
 STATELESS_SDKS = (
     Sdk("StatelessPython", (BUILD / "venv/bin/python", "-B", ROOT / "tests/clients/conformance/stateless/bank.py"),
-        is_stateless=True, is_ambient=False),
+        is_stateless=True, has_callbacks=False, is_ambient=False),
     JAVA,
     TYPESCRIPT,
 )
@@ -79,7 +80,7 @@ PREVIOUS_COMMANDS = {
 
 
 def previous(sdk):
-    return replace(sdk, command=PREVIOUS_COMMANDS[sdk])
+    return replace(sdk, command=PREVIOUS_COMMANDS[sdk], has_callbacks=not sdk.is_stateless)
 
 
 PREVIOUS_SDKS = {sdk: previous(sdk) for sdk in SDKS}

@@ -1,21 +1,23 @@
-"""The scenarios of the full protocol that need neither a session nor TCC, run with each stateless SDK."""
-from conformance import crashes_test, markers_test, mistakes_test, propagation_test, standby_test, transactions_test
+"""The scenarios of the full protocol that apply to a participant beside an agent, run with each stateless SDK."""
+from conformance import (crashes_test, locks_test, markers_test, mistakes_test, propagation_test, sagas_test, standby_test,
+                         transactions_test)
 from conformance.fixture import nightly
 from conformance.registered import initiator_test, service_test
 from conformance.sdks import STATELESS_SDKS
 from conformance.stateless.scenarios import StatelessTest, for_each_stateless_sdk
 
 AMBIENT_SDKS = [sdk for sdk in STATELESS_SDKS if sdk.is_ambient]
+CALLBACK_SDKS = [sdk for sdk in STATELESS_SDKS if sdk.has_callbacks]
 
 
-def inherit(module, name, quick=(), others=(), sdks=STATELESS_SDKS):
+def inherit(module, name, quick=(), others=(), sdks=STATELESS_SDKS, prefix="", needs_xa=True):
     """Defines a test class for each stateless SDK, with the listed tests of a class of scenarios."""
     scenarios = getattr(module, f"{name}Go").__base__
     members = dict.fromkeys(member for member in dir(scenarios) if member.startswith("test_"))
     members |= {f"test_{test}": getattr(scenarios, f"test_{test}") for test in quick}
     members |= {f"test_{test}": nightly(getattr(scenarios, f"test_{test}")) for test in others}
 
-    selection = type(name, (StatelessTest, scenarios), members | {"__module__": __name__})
+    selection = type(prefix + name, (StatelessTest, scenarios), members | {"__module__": __name__, "needs_xa": needs_xa})
     for_each_stateless_sdk(selection if quick else nightly(selection), sdks=sdks)
 
 
@@ -64,3 +66,31 @@ inherit(initiator_test, "RegisteredInitiator",
                 "native_transaction_cannot_include_a_seata_service", "request_is_never_repeated", "saga_is_rejected",
                 "lost_response_of_the_coordinator_is_repeated", "conclusion_by_a_called_service_is_reported",
                 "retry_waits_for_the_rollback", "unfinished_rollback_ends_the_retries", "each_pair_of_modes"])
+
+
+def inherit_callbacks(module, name, quick=(), others=None, prefix=""):
+    """Inherits scenarios that need no prepared transactions. By default, the nightly run has all of them."""
+    if others is None:
+        tests = [member.removeprefix("test_") for member in dir(getattr(module, f"{name}Go")) if member.startswith("test_")]
+        others = [test for test in tests if test not in quick]
+    inherit(module, name, quick, others, CALLBACK_SDKS, prefix, needs_xa=False)
+
+
+inherit_callbacks(sagas_test, "Sagas", quick=["refusal_compensates_the_earlier_step"])
+inherit_callbacks(locks_test, "Locks")
+
+inherit_callbacks(transactions_test, "Transactions", prefix="Tcc",
+                  others=["commit_in_each_pair_of_modes", "failure_rolls_back_both_services", "caller_reads_its_writes",
+                          "database_error_rolls_back", "swallowed_error_yields_true_outcome",
+                          "work_that_rolls_back_by_itself_is_not_committed", "duplicate_request_takes_effect_once",
+                          "late_request_has_no_effect", "lost_database_connection_is_retried"])
+
+inherit_callbacks(crashes_test, "Crashes", prefix="Tcc",
+                  others=[f"{fault}_{role}_tcc_{point}" for role in _POINTS for point in crashes_test.POINTS[role, "tcc"]
+                          for fault in (["kill", "cut"] if point.startswith("after_") else ["kill"])])
+
+inherit_callbacks(mistakes_test, "Mistakes", prefix="Callback",
+                  others=["swallowed_lock_timeout_is_retried", "swallowed_deadlock_is_retried",
+                          "lock_that_ends_before_the_commit_needs_a_fence"])
+
+inherit(standby_test, "Standby", others=["step_is_not_reported"], sdks=CALLBACK_SDKS, prefix="Callback")

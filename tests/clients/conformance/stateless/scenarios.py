@@ -13,8 +13,11 @@ for_each_stateless_sdk = functools.partial(for_each_sdk, sdks=STATELESS_SDKS)
 
 
 class StatelessTest(ConformanceTest):
+    needs_xa = True  # false if the scenarios also run on MariaDB
+
     def in_parallel(self, scenario, databases=DATABASES):
-        super().in_parallel(scenario, [name for name in databases if name in self.sdk.xa_databases])
+        supported = self.sdk.xa_databases if self.needs_xa else (*self.sdk.xa_databases, "mariadb")
+        super().in_parallel(scenario, [name for name in databases if name in supported])
 
     def assert_catalog_error(self, response, error_id):
         """Accepts any remedy, because the catalog has no terms for these SDKs."""

@@ -25,7 +25,7 @@ final class ApplicationSavepoints {
     // A savepoint that the SDK has not seen may precede every call.
     boolean isReturn = command.kind() == SavepointCommand.Kind.ROLLBACK;
     if (isReturn && transaction.calls.mayHaveWorkSince(position < 0 ? 0 : stack.get(position).callsWithWork())) {
-      transaction.branches.failToRevert("a call");
+      transaction.branches.failToRevert("a call, a TCC action or a fence");
     }
     if (!hasSucceeded) {
       return;

@@ -9,9 +9,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.stream.Stream;
 import vow.database.Branch;
 import vow.database.Database;
 import vow.database.SqlText;
+import vow.database.Voter;
 import vow.database.XaBranch;
 import vow.internal.Deadline;
 import vow.internal.Errors;
@@ -21,9 +23,10 @@ import vow.internal.Response;
 import vow.internal.Response.Verdict;
 import vow.internal.Use;
 
-/** The branches of a transaction in this process: one for each database that it has used. */
+/** The branches of a transaction in this process: one for each database that it has used, and its tries. */
 final class Branches {
   final List<Branch> list = new CopyOnWriteArrayList<>(); // The timer reads it too.
+  final List<Try> tries = new ArrayList<>();
   final List<Savepoint> savepoints = new ArrayList<>();
   boolean hasMessagesWithoutXid;
 
@@ -79,6 +82,7 @@ final class Branches {
   /** Notes work that may write or lock. */
   void onWrite(Branch branch) {
     if (!branch.hasWritten()) {
+      transaction.check(branch::requireWritable);
       branch.onWrite();
       transaction.onFirstWrite(branch);
     }
@@ -148,17 +152,22 @@ final class Branches {
   }
 
   /** Returns the branches that take part in a two-phase commit. */
-  List<XaBranch> voters() {
+  List<Voter> voters() {
+    return Stream.<Voter>concat(xa().stream(), tries.stream()).toList();
+  }
+
+  /** Returns those of them that the database prepares. */
+  List<XaBranch> xa() {
     return list.stream().filter(XaBranch.class::isInstance).map(XaBranch.class::cast).toList();
   }
 
   List<Names.Preparation> preparations() {
-    return voters().stream().map(XaBranch::preparation).toList();
+    return voters().stream().map(Voter::preparation).toList();
   }
 
   /** Ends the branches that have only read, which need neither a prepare nor an agent. */
   void endReaders() {
-    for (XaBranch branch : voters()) {
+    for (XaBranch branch : xa()) {
       if (branch.hasOnlyRead()) {
         branch.rollBack();
         list.remove(branch);
@@ -180,7 +189,7 @@ final class Branches {
 
   /** Returns whether the coordinator may count the vote of any branch. */
   boolean hasVoted() {
-    return voters().stream().anyMatch(XaBranch::hasVoted);
+    return voters().stream().anyMatch(Voter::hasVoted);
   }
 
   /** Records that the coordinator will never commit the transaction. */
@@ -189,8 +198,8 @@ final class Branches {
   }
 
   /** Sends the votes one by one. Returns the first response that does not accept its vote, or null. */
-  Response vote(Deadline until) {
-    for (XaBranch branch : voters()) {
+  Response vote(List<? extends Voter> branches, Deadline until) {
+    for (Voter branch : branches) {
       Response response =
           transaction.vow.coordinator.send(Request.post(transaction.xid, "votes", branch.takeVote()), until);
       if (response.verdict() == Verdict.ROLLED_BACK) {
@@ -203,10 +212,15 @@ final class Branches {
     return null;
   }
 
-  /** Rolls back each branch that the coordinator cannot commit, and leaves the others to the agent. */
+  /** Rolls back each branch that the coordinator cannot commit, and leaves the others to it. */
   void rollBack() {
     list.forEach(Branch::rollBack);
-    voters().forEach(XaBranch::rollBackPrepared);
+    voters().forEach(Voter::rollBackPrepared); // The tries come last, because a cancel may need the others' locks.
+  }
+
+  /** Returns whether a try that cannot commit still has its effect, because its cancel has failed. */
+  boolean hasFailedCancel() {
+    return tries.stream().anyMatch(Try::needsCancel);
   }
 
   private void prepare(Branch branch) {
@@ -228,7 +242,7 @@ final class Branches {
 
   private Branch begin(Database database) throws SQLException {
     transaction.requireTime(database.name(), "begin");
-    if (transaction instanceof StepTransaction && !list.isEmpty()) {
+    if (transaction instanceof CallbackTransaction && !list.isEmpty()) {
       throw Errors.OTHER_DATABASE.with(database.name(), list.get(0).database().name());
     }
 
@@ -265,7 +279,8 @@ final class Branches {
     String xid = transaction.xidForBranch(database);
     SharedCall sharedCall = transaction.sharedCall;
     String path = sharedCall == null ? transaction.path : Names.SHARED_PATH;
-    var settings = new Database.Settings(path, xid, isolation, isReadOnly, transaction.isLocal());
+    var settings =
+        new Database.Settings(path, xid, isolation, isReadOnly, transaction.isLocal(), transaction.hasBarrierRow());
 
     Branch branch = sharedCall == null
         ? database.newBranch(settings, database.pool()::getConnection)

@@ -20,7 +20,7 @@ final class Calls {
   private final Semaphore sharedTurn = new Semaphore(1, true);
   private final Set<Names.Preparation> preparations = new LinkedHashSet<>();
   private int count;
-  private int countWithWork; // of the calls that have left a branch
+  private int countWithWork; // of the calls that have left a branch, the tries and the fences
   private int running;
   private boolean hasEnded;
   private volatile List<Integer> expectedStatuses = List.of();
@@ -96,6 +96,15 @@ final class Calls {
     preparations.addAll(listed);
     countWithWork += listed.isEmpty() ? 0 : 1;
     count++;
+  }
+
+  /** Notes a try or a fence, after which a return to an earlier savepoint must prevent the commit, as after a call. */
+  synchronized void addIrreversibleWork() {
+    countWithWork++;
+  }
+
+  synchronized boolean hasTccBranch() {
+    return preparations.stream().anyMatch(Names.Preparation::isTcc);
   }
 
   /** Rejects further calls. Returns whether any has not completed. */

@@ -12,7 +12,7 @@ import java.util.Map;
 import java.util.function.Predicate;
 import vow.database.Branch;
 import vow.database.Database;
-import vow.database.XaBranch;
+import vow.database.Voter;
 import vow.internal.Deadline;
 import vow.internal.Errors;
 import vow.internal.Json;
@@ -83,7 +83,7 @@ final class InitiatedTransaction extends Transaction {
 
   /** Returns whether a branch of AT or TCC may have writes that are visible until its rollback has finished. */
   boolean mayHaveVisibleWrites() {
-    return isRegistered() || calls.allPreparations().stream().anyMatch(Names.Preparation::isTcc);
+    return isRegistered() || calls.hasTccBranch() || branches.hasFailedCancel();
   }
 
   /**
@@ -105,7 +105,10 @@ final class InitiatedTransaction extends Transaction {
     if (verdict == Verdict.COMMITTED) {
       throw fail(Errors.COMMITTED_BY_OTHER.with(name(), cause));
     }
-    if (verdict != Verdict.ROLLED_BACK && isRetryable) {
+
+    // The coordinator does not know a try that has not voted.
+    branches.tries.forEach(Try::rollBackPrepared);
+    if ((verdict != Verdict.ROLLED_BACK || branches.hasFailedCancel()) && isRetryable) {
       throw fail(Errors.ROLLBACK_UNFINISHED.with(name(), cause));
     }
   }
@@ -122,17 +125,28 @@ final class InitiatedTransaction extends Transaction {
       return xid;
     }
 
-    int seconds = (deadline.remainingMillis() + 999) / 1000;
-    Session session = optionalSession();
-    String own = session == null ? null : session.newXid(seconds);
-    xid = own != null ? own : begin(Request.post("/v1/transactions", Json.object().put("timeout_s", seconds)));
+    String own = xidFromSession();
+    xid = own != null ? own : begin(beginRequest());
     return xid;
   }
 
   @Override
   String xidForBranch(Database database) throws SQLException {
     // The request precedes the wait for the pool, so that an outage of the coordinator occupies no connection.
-    return !isLocal() && !options.isReadOnly() && database.needsXidToBegin() ? requireXid() : xid;
+    if (options.isReadOnly() || xid != null || !database.needsXidToBegin()) {
+      return xid;
+    }
+    if (!isLocal()) {
+      return requireXid();
+    }
+
+    // Work on one database must not depend on the coordinator. Without an xid, it just cannot get a second party.
+    if (vow.usesXaForLocal && database.mayDetachBranches()) {
+      String own = xidFromSession();
+      String issued = own != null ? own : vow.coordinator.sendUnlessFailing(beginRequest()).text("xid");
+      xid = issued.isEmpty() ? null : issued;
+    }
+    return xid;
   }
 
   @Override
@@ -142,6 +156,7 @@ final class InitiatedTransaction extends Transaction {
       return;
     }
 
+    branches.endReaders();
     branches.prepare();
 
     // Even a call that lists no branch needs the leader, which knows any that a gateway has dropped from the response.
@@ -162,8 +177,9 @@ final class InitiatedTransaction extends Transaction {
     branches.rollBack();
 
     // Called services and early votes hold their locks until the coordinator knows. A registered rollback follows in
-    // awaitRollback().
-    if (calls.count() == 0 && !branches.hasVoted() || hasRequestedCommit || isRegistered()) {
+    // awaitRollback(). A scan repeats a failed cancel only once the transaction is decided.
+    boolean hasOtherWork = calls.count() > 0 || branches.hasVoted() || branches.hasFailedCancel();
+    if (!hasOtherWork || hasRequestedCommit || isRegistered()) {
       return;
     }
 
@@ -182,6 +198,20 @@ final class InitiatedTransaction extends Transaction {
 
   private Duration timeout() {
     return options.timeout() == null ? vow.timeout : options.timeout();
+  }
+
+  private int remainingSeconds() {
+    return ((deadline == null ? Deadline.after(timeout()) : deadline).remainingMillis() + 999) / 1000;
+  }
+
+  /** Returns null without a fresh session. */
+  private String xidFromSession() {
+    Session session = optionalSession();
+    return session == null ? null : session.newXid(remainingSeconds());
+  }
+
+  private Request beginRequest() {
+    return Request.post("/v1/transactions", Json.object().put("timeout_s", remainingSeconds()));
   }
 
   private String begin(Request request) {
@@ -203,7 +233,7 @@ final class InitiatedTransaction extends Transaction {
   }
 
   private void voteAsRegistered() {
-    Response refusal = branches.vote(deadline.plus(CALL_TIMEOUT));
+    Response refusal = branches.vote(branches.voters(), deadline.plus(CALL_TIMEOUT));
     if (refusal == null) {
       return;
     }
@@ -256,7 +286,7 @@ final class InitiatedTransaction extends Transaction {
     request.putArray("sagas").addAll(sagas);
 
     ArrayNode votes = request.putArray("votes");
-    for (XaBranch branch : branches.voters()) {
+    for (Voter branch : branches.voters()) {
       votes.add(branch.takeVote().put("xid", xid));
     }
     return request;

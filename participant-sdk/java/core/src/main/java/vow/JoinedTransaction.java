@@ -13,6 +13,7 @@ import java.util.Set;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import vow.database.Branch;
+import vow.database.Voter;
 import vow.database.XaBranch;
 import vow.internal.Deadline;
 import vow.internal.Errors;
@@ -41,7 +42,7 @@ final class JoinedTransaction extends Transaction {
     FAILED,
     /** The request has left no work, so the caller may continue. */
     REVERTED,
-    /** The request should have left no work, but has lost a shared branch. The caller needs the cause. */
+    /** The request should have left no work, but has lost a shared branch or kept a try. The caller needs the cause. */
     NOT_REVERTED
   }
 
@@ -101,7 +102,8 @@ final class JoinedTransaction extends Transaction {
   @Override
   void complete() {
     // An ORM takes no connection before it flushes, so only now is it known whether the handler has used one.
-    if (branches.list.isEmpty() && calls.count() == 0 && exchange.mustUseTransaction()) {
+    boolean isUnused = branches.list.isEmpty() && branches.tries.isEmpty() && calls.count() == 0;
+    if (isUnused && exchange.mustUseTransaction()) {
       throw Errors.HANDLER_UNUSED.with(name());
     }
 
@@ -112,6 +114,7 @@ final class JoinedTransaction extends Transaction {
     }
 
     if (sharedCall != null) {
+      vote(branches.tries);
       sharedCall.keepWork();
       return;
     }
@@ -145,6 +148,12 @@ final class JoinedTransaction extends Transaction {
       sharedCall.abandon();
     }
     branches.rollBack();
+
+    // The caller does not know the try, and must neither continue nor retry while its reservation is visible.
+    if (branches.hasFailedCancel()) {
+      ending = Ending.NOT_REVERTED;
+      replaceFailure(Errors.ROLLBACK_UNFINISHED.with(name(), failure() == null ? "the status " + status : failure()));
+    }
     if (lateVotes != null && !branches.hasVoted()) {
       lateVotes.withdraw();
     }
@@ -249,7 +258,7 @@ final class JoinedTransaction extends Transaction {
   }
 
   private void reportWrites(boolean mayHaveReaders) {
-    for (XaBranch branch : branches.voters()) {
+    for (XaBranch branch : branches.xa()) {
       if (!mayHaveReaders || !branch.hasOnlyRead()) {
         uses.report(branch.database().name(), Use.WRITTEN);
       }
@@ -258,14 +267,17 @@ final class JoinedTransaction extends Transaction {
 
   private void prepareAndVote() {
     branches.prepare();
-    Response refusal = branches.vote(deadline.plus(CALL_TIMEOUT));
+    vote(branches.voters());
+    branches.xa().forEach(branch -> vow.pendingVotes.proven.add(branch.database()));
+  }
 
+  private void vote(List<? extends Voter> voters) {
+    Response refusal = branches.vote(voters, deadline.plus(CALL_TIMEOUT));
     if (refusal == null) {
-      branches.voters().forEach(branch -> vow.pendingVotes.proven.add(branch.database()));
       return;
     }
 
-    branches.voters().forEach(branch -> vow.pendingVotes.proven.remove(branch.database()));
+    branches.xa().forEach(branch -> vow.pendingVotes.proven.remove(branch.database()));
     isRolledBackByLeader = refusal.verdict() == Verdict.ROLLED_BACK;
     throw isRolledBackByLeader ? refusal.toError(name()) : Errors.IN_DOUBT.with(name(), refusal.describe());
   }

@@ -30,6 +30,7 @@ public final class JtaManager implements TransactionManager, UserTransaction {
 
   /** Begins a local transaction on this thread. It makes one attempt, and is never registered. */
   public void begin(TransactionOptions options) throws NotSupportedException {
+    SagaRun.rejectInFunction("begin a transaction");
     begin(new InitiatedTransaction(vow, options, true));
   }
 

@@ -61,9 +61,9 @@ final class LateVotes {
 
   /** Returns whether the service may respond now. If so, it must pass its vote to {@link PendingVotes#start}. */
   boolean reserve() {
-    List<XaBranch> voters = transaction.branches.voters();
-    boolean hasOnlyVoters = !voters.isEmpty() && voters.size() == transaction.branches.list.size();
-    return hasOnlyVoters && voters.stream().allMatch(this::isAccepted) && vow.pendingVotes.reserve();
+    List<XaBranch> voters = transaction.branches.xa();
+    boolean hasOnlyXa = voters.size() == transaction.branches.list.size() && transaction.branches.tries.isEmpty();
+    return hasOnlyXa && !voters.isEmpty() && voters.stream().allMatch(this::isAccepted) && vow.pendingVotes.reserve();
   }
 
   /** Lets the caller commit without the branches, after the request has failed without a vote. */
@@ -82,7 +82,7 @@ final class LateVotes {
     Vow.LOG.log(refusal.path("retryable").asBoolean() ? DEBUG : WARNING, message, error);
 
     // The branches vote in turn, so the last one has not voted. One refusal fails the commit.
-    List<XaBranch> voters = transaction.branches.voters();
+    List<XaBranch> voters = transaction.branches.xa();
     ObjectNode vote = describe(voters.get(voters.size() - 1)).put("vote_kind", "refused").set("error", refusal);
     vote(vote, transaction.deadline.plus(CALL_TIMEOUT));
   }

@@ -82,12 +82,51 @@ public final class Resource implements DataSource {
     });
   }
 
+  /**
+   * Fails the thread's transaction with VOW-5043 if a later holder of the lock has written to this database. Otherwise
+   * no later holder can write before the transaction has ended. Call it before the first read.
+   *
+   * <pre>{@code
+   * try (NamedLock lock = vow.locks().acquire("ledger", Duration.ofSeconds(30))) {
+   *   vow.run("deposit", () -> {
+   *     orders.fence(lock);
+   *     insertOrder(orders);
+   *   });
+   * }
+   * }</pre>
+   */
+  public void fence(NamedLock lock) {
+    String cause = lock.whyNotHeld();
+    if (cause != null) {
+      VowException error = Errors.LOCK_IS_LOST.with(lock.name(), cause);
+      throw vow.current().map(transaction -> transaction.fail(error)).orElse(error);
+    }
+    fence(lock.name(), lock.token());
+  }
+
+  /** Fences with the token of a lock that another process holds, such as the caller of this service. */
+  public void fence(String lock, long token) {
+    if (vow.bound() == null) {
+      throw Errors.BAD_OPTIONS.with("cannot fence with the lock '" + lock + "': no transaction is active",
+          "call it in the transaction of the writes that it protects");
+    }
+
+    withTables("fence", "vow_fence", (transaction, tables) -> {
+      if (!tables.fence(lock, token)) {
+        throw Errors.LOCK_IS_LOST.with(lock, "a later holder has written to " + name());
+      }
+      transaction.calls.addIrreversibleWork();
+      return transaction.fencedLocks.add(lock);
+    });
+  }
+
   @Override
   public Connection getConnection() throws SQLException {
     Transaction transaction = vow.bound();
     if (transaction != null) {
       return ConnectionHandle.inBranch(transaction, transaction.branches.on(database));
     }
+    SagaRun.rejectInFunction("use " + name());
     return outsideTransaction(database.pool().getConnection());
   }
 

@@ -79,6 +79,7 @@ public final class Sagas {
    * }</pre>
    */
   public String start(Saga saga) {
+    SagaRun.rejectInFunction("start a saga");
     Transaction transaction = vow.bound();
     if (transaction != null) {
       return transaction.guarded(() -> startWith(transaction, saga));
@@ -150,9 +151,29 @@ public final class Sagas {
     }
   }
 
+  /**
+   * {@return a key that is the same in each attempt at the thread's step, and in its compensation} Pass it to a system
+   * that the step calls.
+   *
+   * <pre>{@code
+   * vow.stepWithoutDatabase("payments", "charge", Integer.class, String.class)
+   *     .onExecute(cents -> restClient.post().uri("https://pay.example/charges")
+   *         .header("Idempotency-Key", vow.sagas().idempotencyKey()).body(cents).retrieve().body(String.class))
+   *     .register();
+   * }</pre>
+   */
+  public String idempotencyKey() {
+    String key = ServedStep.KEY.get();
+    if (key == null) {
+      throw Errors.BAD_OPTIONS.with("no registered saga step is running on this thread",
+          "call it in onExecute() or onCompensate(); an HTTP step has the header Idempotency-Key");
+    }
+    return key;
+  }
+
   private String startWith(Transaction transaction, Saga saga) {
     if (!(transaction instanceof InitiatedTransaction initiated)) {
-      throw Errors.BAD_OPTIONS.with("a called service or a saga step cannot start a saga",
+      throw Errors.BAD_OPTIONS.with("a called service, a saga step or a TCC callback cannot start a saga",
           "start it in the initiator, or publish a message that starts it");
     }
     if (saga.key() != null) {
@@ -180,6 +201,7 @@ public final class Sagas {
   }
 
   private void rejectInTransaction(String action) {
+    SagaRun.rejectInFunction(action + " a saga");
     Transaction transaction = vow.bound();
     if (transaction != null) {
       throw transaction.fail(
@@ -207,6 +229,9 @@ public final class Sagas {
     }
 
     ObjectNode request = Labels.addTo(Json.object(), Labels.validate(saga.labels())).set("saga", definition);
+    if (saga.timeout() != null) {
+      request.put("timeout_ms", saga.timeout().toMillis());
+    }
     return requireSmall("start", request.set("input", convert(saga.input())));
   }
 

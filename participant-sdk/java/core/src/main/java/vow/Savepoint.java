@@ -31,7 +31,7 @@ public final class Savepoint {
   /** Reverts the statements and callbacks since the savepoint. Work that it cannot revert prevents the commit. */
   public void rollback() {
     if (transaction.calls.mayHaveWorkSince(callsWithWork) || countSagas() > sagaCount) {
-      transaction.branches.failToRevert("a call or a saga");
+      transaction.branches.failToRevert("a call, a saga, a TCC action or a fence");
     }
     if (transaction.hasOrm()) {
       transaction.branches.failToRevert("the entities of JPA");

@@ -14,6 +14,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
 import vow.SharedBranch.State;
+import vow.internal.Command;
 import vow.internal.Deadline;
 import vow.internal.Errors;
 import vow.internal.Json;
@@ -86,7 +87,8 @@ final class SharedBranches implements Session.Listener {
     try {
       if (session == null) {
         var freshness = Session.Freshness.ofNextRequest();
-        session = Session.start(vow.coordinator, openSession(shared.resource()), freshness, this, workers);
+        session = Session.open(vow.coordinator, openSession(shared.resource()), freshness, this);
+        session.startPolling();
       }
       shared.session = session;
     } finally {
@@ -161,14 +163,8 @@ final class SharedBranches implements Session.Listener {
   }
 
   @Override
-  public void execute(Session.Command command) {
-    if (command.nonce() == 0 && command.action().equals("prepare")) {
-      prepare(command);
-    } else if (command.nonce() == 0 && command.action().equals("rollback")) {
-      rollBack(command);
-    } else {
-      throw new IllegalStateException("only an agent finishes a prepared branch");
-    }
+  public void onCommand(Session receiver, Command command) {
+    workers.execute(() -> receiver.report(execute(command)));
   }
 
   @Override
@@ -213,7 +209,8 @@ final class SharedBranches implements Session.Listener {
       Response response = vow.coordinator.sendUnlessFailing(Session.openRequest(true));
       if (!response.text("session").isEmpty()) {
         idleSessionEnd = Deadline.after(IDLE_SESSION_TIME);
-        session = Session.start(vow.coordinator, response, freshness, this, workers);
+        session = Session.open(vow.coordinator, response, freshness, this);
+        session.startPolling();
       }
     } finally {
       sessionLock.unlock();
@@ -228,7 +225,23 @@ final class SharedBranches implements Session.Listener {
     return response;
   }
 
-  private void prepare(Session.Command command) {
+  /** Returns the report. */
+  private ObjectNode execute(Command command) {
+    try {
+      if (command.nonce() == 0 && command.action().equals("prepare")) {
+        prepare(command);
+      } else if (command.nonce() == 0 && command.action().equals("rollback")) {
+        rollBack(command);
+      } else {
+        return command.failed("only an agent finishes a prepared branch");
+      }
+      return command.completed();
+    } catch (RuntimeException error) {
+      return command.failed(error);
+    }
+  }
+
+  private void prepare(Command command) {
     if (isReceipt(command)) {
       vote(command, voteWithoutWork(command, "read_only").put("enlistment", "1"));
       return;
@@ -251,7 +264,7 @@ final class SharedBranches implements Session.Listener {
     }
   }
 
-  private void prepareAndVote(Session.Command command, SharedBranch shared) {
+  private void prepareAndVote(Command command, SharedBranch shared) {
     String enlistment = Long.toString(shared.enlistment);
     RuntimeException failure = shared.state == State.OPEN ? tryPrepare(shared) : null;
     if (failure != null) {
@@ -287,7 +300,7 @@ final class SharedBranches implements Session.Listener {
     }
   }
 
-  private void rollBack(Session.Command command) {
+  private void rollBack(Command command) {
     SharedBranch shared = isReceipt(command) ? null : table.get(new Key(command.xid(), command.resource()));
     if (shared != null && !abandon(shared)) {
       throw Errors.SHARED_IN_USE.with(command.resource());
@@ -295,7 +308,7 @@ final class SharedBranches implements Session.Listener {
   }
 
   /** Returns the response. Throws if it has no verdict, so that the coordinator repeats the command. */
-  private Response vote(Session.Command command, ObjectNode vote) {
+  private Response vote(Command command, ObjectNode vote) {
     Request request = Request.post(command.xid(), "votes", vote);
     Response response = vow.coordinator.send(request, Deadline.after(CALL_TIMEOUT));
     if (response.verdict() == Verdict.NO_RESPONSE || response.verdict() == Verdict.OVERLOADED) {
@@ -336,11 +349,11 @@ final class SharedBranches implements Session.Listener {
     }
   }
 
-  private static boolean isReceipt(Session.Command command) {
+  private static boolean isReceipt(Command command) {
     return !command.branch().equals(Names.branch(Names.SHARED_PATH, command.resource()));
   }
 
-  private static ObjectNode voteWithoutWork(Session.Command command, String kind) {
+  private static ObjectNode voteWithoutWork(Command command, String kind) {
     return Json.object()
         .put("branch", command.branch())
         .put("nonce", 1)

@@ -71,7 +71,7 @@ final class SharedCall {
 
   /** Keeps the work of a successful request in its branches. */
   void keepWork() {
-    List<XaBranch> branches = transaction.branches.voters();
+    List<XaBranch> branches = transaction.branches.xa();
     branches.forEach(XaBranch::endCall);
 
     for (XaBranch branch : branches) {
@@ -105,6 +105,7 @@ final class SharedCall {
 
   private void addToTable(XaBranch branch) {
     // The caller would learn only that a vote was refused, and not why.
+    branch.requireWritable();
     branch.requireRegistered();
 
     // A later call must never take the branch for one that has only read.

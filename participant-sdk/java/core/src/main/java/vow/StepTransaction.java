@@ -4,8 +4,6 @@ import static java.lang.System.Logger.Level.WARNING;
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
 import java.io.ByteArrayOutputStream;
-import java.net.URI;
-import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.Arrays;
 import java.util.Map;
@@ -31,7 +29,7 @@ import vow.internal.Names;
  * <p>A handler can refuse its step with 402 or 422. The row must then commit, so that a repetition gets the same
  * response, but the handler's work must not. That work therefore follows a savepoint.
  */
-final class StepTransaction extends Transaction {
+final class StepTransaction extends CallbackTransaction {
   private static final String JSON = "application/json";
 
   private final Exchange exchange;
@@ -41,11 +39,9 @@ final class StepTransaction extends Transaction {
   private int status = 500; // of the handler
 
   private StepTransaction(Vow vow, Exchange exchange, Names.Step step) {
-    super(vow, TransactionOptions.named(step.name()).withIsolation(Connection.TRANSACTION_READ_COMMITTED),
-        Names.ROOT_PATH, false);
+    super(vow, step.name(), Deadline.after(vow.timeout));
     this.exchange = exchange;
     this.step = step;
-    deadline = Deadline.after(vow.timeout);
   }
 
   /** Sets the response. After an error of the SDK, its status is 500, so that the coordinator repeats the request. */
@@ -75,17 +71,6 @@ final class StepTransaction extends Transaction {
       Vow.LOG.log(WARNING, "the saga step '" + transaction.name() + "' has failed", error);
       Problem.send(exchange, failure == null ? (VowException) error : failure, 500);
     }
-  }
-
-  /** A step may call anything, and passes its own key on to make that idempotent. */
-  @Override
-  public boolean includes(URI uri) {
-    return false;
-  }
-
-  @Override
-  String requireXid() {
-    throw Errors.BAD_OPTIONS.with("a saga step is a local transaction, and has no xid", "use the header Vow-Saga");
   }
 
   @Override

@@ -12,6 +12,8 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicReference;
@@ -31,7 +33,7 @@ import vow.internal.Session;
  * <p>Any failure of the SDK prevents the commit, even if the application catches it. At the deadline, a timer cancels the
  * branches that are not prepared.
  */
-public abstract sealed class Transaction permits InitiatedTransaction, JoinedTransaction, StepTransaction {
+public abstract sealed class Transaction permits InitiatedTransaction, JoinedTransaction, CallbackTransaction {
   /*
    * A database remembers that its transaction has failed. A transaction across several databases and services has no
    * such place, because each party sees only its own errors. Suppose that the application inserts an order, calls the
@@ -42,7 +44,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
    *
    * This class has what all roles share: that failure, the deadline, and the order in which a transaction ends. The
    * subclasses supply complete() and abandon(): an initiator requests the outcome, a called service votes, and a saga
-   * step commits its one database.
+   * step or a callback of TCC commits its one database.
    *
    *   ACTIVE --commit()--> ENDING --complete()--> FINISHED     A failure of complete() leads to abandon() too.
    *      \---rollBack()--> ENDING --abandon()---> FINISHED
@@ -60,6 +62,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   final Branches branches;
   final Calls calls = new Calls(this);
   final ResourceUses uses = new ResourceUses(this);
+  final Set<String> fencedLocks = ConcurrentHashMap.newKeySet();
   final List<Consumer<Outcome>> listeners = new ArrayList<>();
   final List<Synchronization> synchronizations = new CopyOnWriteArrayList<>();
 
@@ -287,6 +290,11 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     return xid;
   }
 
+  /** Returns whether the coordinator will rely on a local commit. */
+  boolean hasBarrierRow() {
+    return false;
+  }
+
   /** Learns that the branch is about to run its first statement that is not a read. */
   void onFirstWrite(Branch branch) {}
 
@@ -339,7 +347,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     } catch (RuntimeException | Error error) {
       Outcome outcome = Outcome.UNKNOWN;
       if (error instanceof VowException own) {
-        failure.set(fail(own)); // The result of the commit replaces the report of a timer that has fired meanwhile.
+        replaceFailure(own); // A timer may have fired meanwhile.
 
         // A called service that fails does not list its branches, so its caller cannot commit them.
         outcome = this instanceof JoinedTransaction ? Outcome.ROLLED_BACK : own.outcome();
@@ -360,6 +368,10 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   final VowException failure() {
     VowException first = failure.get();
     return first != null ? first : branches.unresolvedError();
+  }
+
+  final void replaceFailure(VowException error) {
+    failure.set(fail(error));
   }
 
   final int status() {

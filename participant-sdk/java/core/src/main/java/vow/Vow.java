@@ -42,7 +42,8 @@ import vow.internal.Timers;
  * });
  * }</pre>
  *
- * <p>An agent must serve each enlisted database. The client has no thread while it is idle.
+ * <p>An agent must serve each enlisted database. The client has no thread while it is idle, unless it serves
+ * actions, steps or sagas.
  */
 public final class Vow implements AutoCloseable {
   static final System.Logger LOG = System.getLogger("vow");
@@ -51,6 +52,8 @@ public final class Vow implements AutoCloseable {
   final Outcomes outcomes;
   final Duration timeout;
   final Duration outcomeTimeout;
+  final Duration leaseTtl;
+  final boolean usesXaForLocal;
   final Hosts seataHosts;
   final Map<String, String> callHeaders;
   final Tracing tracing;
@@ -60,6 +63,7 @@ public final class Vow implements AutoCloseable {
   final String instanceUrl; // null if it is the local address of each connection
   final String processId = Names.randomHex(16);
   final SharedBranches sharedBranches = new SharedBranches(this);
+  final Worker worker = new Worker(this);
   final PendingVotes pendingVotes = new PendingVotes();
   /** The hosts of an earlier release about which a warning has been logged. */
   final Set<String> outdatedHosts = ConcurrentHashMap.newKeySet();
@@ -73,12 +77,15 @@ public final class Vow implements AutoCloseable {
   private final ThreadLocal<Transaction> bound = new ThreadLocal<>();
   private final ScheduledExecutorService timer = Timers.create("vow-deadlines", 1);
   private final JtaManager jta = new JtaManager(this);
+  private final Locks locks = new Locks(this);
 
   Vow(VowBuilder builder) {
     coordinator = builder.newCoordinator();
     outcomes = new Outcomes(coordinator);
     timeout = builder.timeout;
     outcomeTimeout = builder.outcomeTimeout;
+    leaseTtl = builder.leaseTtl;
+    usesXaForLocal = builder.xaForLocal;
     hosts = new Hosts(builder.hosts);
     sharedHosts = new Hosts(builder.sharedHosts);
     separateHosts = new Hosts(builder.separateHosts);
@@ -97,7 +104,7 @@ public final class Vow implements AutoCloseable {
   }
 
   /**
-   * Wraps a pool for PostgreSQL or MySQL. An agent must serve its database under this name.
+   * Wraps a pool for PostgreSQL, MySQL or MariaDB. An agent must serve its database under this name.
    *
    * <pre>{@code
    * DataSource orders = vow.enlist("orders", ordersPool); // Use it wherever the application has used the pool.
@@ -184,6 +191,7 @@ public final class Vow implements AutoCloseable {
   public <T, E extends Exception> T run(TransactionOptions options, Work<T, E> work) throws E {
     Transaction outer = bound();
     if (outer == null) {
+      SagaRun.rejectInFunction("begin a transaction");
       return new Retries(this, options).run(work);
     }
 
@@ -220,6 +228,36 @@ public final class Vow implements AutoCloseable {
    */
   public Optional<Transaction> current() {
     return Optional.ofNullable(bound());
+  }
+
+  /** {@return a builder of a TCC action on an enlisted resource} */
+  public <P> TccAction.Builder<P> action(String resource, String name, Class<P> payloadType) {
+    return new TccAction.Builder<>(this, resource(resource), name, payloadType);
+  }
+
+  /** {@return a builder of the saga step RESOURCE/NAME} Its writes to that enlisted resource take effect once. */
+  public <I, O> SagaStep.Builder<I, O> step(String resource, String name, Class<I> inputType, Class<O> outputType) {
+    return new SagaStep.Builder<>(this, resource(resource).database, resource, name, inputType, outputType);
+  }
+
+  /**
+   * {@return a builder of the saga step SERVICE/NAME, whose callbacks run outside a transaction} They may run repeatedly,
+   * and the compensation even without its step, so pass {@link Sagas#idempotencyKey} to the system that they call.
+   */
+  public <I, O> SagaStep.Builder<I, O> stepWithoutDatabase(
+      String service, String name, Class<I> inputType, Class<O> outputType) {
+    return new SagaStep.Builder<>(this, null, service, name, inputType, outputType);
+  }
+
+  /** Defines a {@linkplain SagaRun saga as code}, at startup. {@return the saga, for {@link Sagas#start}} */
+  public <I> Saga saga(String name, Class<I> inputType, SagaRun.Body<I> body) {
+    worker.register(new SagaRun.Definition<>(name, inputType, body));
+    return Saga.named(name);
+  }
+
+  /** {@return the interface to named locks} */
+  public Locks locks() {
+    return locks;
   }
 
   /** {@return the interface to sagas} */
@@ -328,15 +366,26 @@ public final class Vow implements AutoCloseable {
   }
 
   /**
-   * Waits for up to 5 s for the prepares that follow their responses. They need their pools.
+   * Serves the actions, steps and sagas again after {@link #stop}.
    *
    * @hidden
    */
-  public void awaitPendingVotes() {
+  public void start() {
+    worker.resume();
+  }
+
+  /**
+   * Stops all work that needs the pools. It waits for up to 5 s each for the prepares that follow their responses, and
+   * for the running steps and TCC callbacks.
+   *
+   * @hidden
+   */
+  public void stop() {
     try {
       if (!pendingVotes.drain(InitiatedTransaction.WAIT_FINISHED)) {
         LOG.log(WARNING, "closing before all branches have voted; their transactions may roll back");
       }
+      worker.pause(Deadline.after(InitiatedTransaction.WAIT_FINISHED));
     } catch (InterruptedException interrupted) {
       Thread.currentThread().interrupt();
     }
@@ -344,11 +393,13 @@ public final class Vow implements AutoCloseable {
 
   /**
    * Waits for up to 5 s each for the votes and the callbacks of served requests, rolls back the shared branches that are
-   * not prepared, and closes the connections to the coordinator. Call it before you close the pools.
+   * not prepared, releases the named locks, and closes the connections to the coordinator.
+   * Call it before you close the pools.
    */
   @Override
   public void close() {
-    awaitPendingVotes();
+    stop();
+    locks.close();
     sharedBranches.close();
 
     try {

@@ -29,6 +29,8 @@ import vow.internal.PemFiles;
 public final class VowBuilder {
   Duration timeout = Duration.ofSeconds(10);
   Duration outcomeTimeout = Duration.ofSeconds(30);
+  Duration leaseTtl = Duration.ofSeconds(10);
+  boolean xaForLocal;
   List<String> hosts = List.of();
   List<String> sharedHosts = List.of();
   List<String> separateHosts = List.of();
@@ -97,7 +99,7 @@ public final class VowBuilder {
     return this;
   }
 
-  /** Sets the default time limit of a transaction, and that of a saga step. The default is 10 s. */
+  /** Sets the default time limit of a transaction, and that of a saga step or a TCC callback. The default is 10 s. */
   public VowBuilder timeout(Duration value) {
     timeout = requirePositive(value);
     return this;
@@ -112,6 +114,21 @@ public final class VowBuilder {
   /** Sets the time after its deadline for which the outcome of a transaction is queried. The default is 30 s. */
   public VowBuilder outcomeTimeout(Duration value) {
     outcomeTimeout = requirePositive(value);
+    return this;
+  }
+
+  /** Sets the time after which a process that has stopped responding loses its named locks. The default is 10 s. */
+  public VowBuilder leaseTtl(Duration value) {
+    leaseTtl = requirePositive(value);
+    return this;
+  }
+
+  /**
+   * Lets a local transaction on MySQL get a second database or a call later, as on PostgreSQL. Each then begins with
+   * XA START, after which MySQL rejects DDL. The default is false.
+   */
+  public VowBuilder xaForLocal(boolean value) {
+    xaForLocal = value;
     return this;
   }
 

@@ -21,4 +21,16 @@ public interface Work<T, E extends Exception> {
     /** Does the work. */
     void run() throws E;
   }
+
+  /**
+   * A function with an argument.
+   *
+   * @param <I> its argument
+   * @param <O> its result
+   */
+  @FunctionalInterface
+  interface Function<I, O> {
+    /** {@return the result} */
+    O apply(I input) throws Exception;
+  }
 }

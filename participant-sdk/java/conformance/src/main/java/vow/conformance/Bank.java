@@ -7,7 +7,11 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Supplier;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
@@ -19,6 +23,9 @@ import org.springframework.web.bind.annotation.RequestBody;
 import org.springframework.web.bind.annotation.RestController;
 import vow.CallMode;
 import vow.FailurePredicate;
+import vow.NamedLock;
+import vow.Saga;
+import vow.Sagas;
 import vow.Transaction;
 import vow.TransactionOptions;
 import vow.Vow;
@@ -33,6 +40,7 @@ public class Bank {
   private final Worker worker;
   private final TransactionTemplate transactions;
   private final ObjectMapper json = new ObjectMapper();
+  private final Map<String, NamedLock> locks = new ConcurrentHashMap<>();
 
   Bank(Vow vow, Worker worker, TransactionTemplate transactions) {
     this.vow = vow;
@@ -78,7 +86,7 @@ public class Bank {
         .withCalls(CallMode.valueOf(request.path("calls").asText("single").toUpperCase(Locale.ROOT)))
         .withRegistered(request.path("registered").asBoolean());
 
-    try {
+    return respond(() -> {
       var attempt = new AtomicReference<Transaction>();
       String xid = vow.run(options, () -> {
         attempt.set(vow.current().orElseThrow());
@@ -90,13 +98,7 @@ public class Bank {
         return work.size() == 1 && work.has("xa") ? "" : attempt.get().xid();
       });
       return Map.of("outcome", "committed", "xid", xid, "visible", attempt.get().isVisible());
-    } catch (VowException error) {
-      return Map.of("outcome", error.outcome().name().toLowerCase(Locale.ROOT), "code", error.code(),
-          "remedy", error.remedy(), "message", error.getMessage(), "retryable", error.isRetryable());
-    } catch (RuntimeException error) {
-      return Map.of("outcome", "rolled_back", "code", "", "remedy", "", "message", error.toString(),
-          "retryable", false);
-    }
+    });
   }
 
   /** Parses the body itself, because not every conformance program declares its content type. */
@@ -128,5 +130,74 @@ public class Bank {
   @PostMapping("/compensation")
   void compensate(@RequestBody JsonNode request) {
     worker.execute(request.get("input").get("compensate"));
+  }
+
+  @PostMapping("/start")
+  Map<String, Object> start(@RequestBody JsonNode request) {
+    Saga saga = Saga.of(request.get("saga").toString()).withInput(request.get("input"));
+    return respond(() -> Map.of("id", vow.sagas().start(saga.withKey(request.get("key").asText()))));
+  }
+
+  @PostMapping("/signal")
+  Map<String, Object> signal(@RequestBody JsonNode request) {
+    return respond(() -> Map.of("result",
+        lowerCase(vow.sagas().signal(request.get("id").asText(), request.get("signal").asText(), request.get("body")))));
+  }
+
+  @PostMapping("/wait")
+  Map<String, Object> waitForSaga(@RequestBody JsonNode request) {
+    return respond(() -> {
+      Duration timeout = Duration.ofMillis(request.get("timeout_ms").asLong());
+      Sagas.Status status = vow.sagas().waitFor(request.get("id").asText(), timeout);
+      JsonNode result = Objects.requireNonNullElse(status.resultAs(JsonNode.class), json.nullNode());
+      return Map.of("state", lowerCase(status.state()), "result", result);
+    });
+  }
+
+  /** A lock outlives its request. A thread of its own keeps the SDK from taking the next request for its holder. */
+  @PostMapping("/lock")
+  Map<String, Object> lock(@RequestBody JsonNode request) {
+    Supplier<Map<String, Object>> acquire = () -> {
+      Duration timeout = Duration.ofMillis(request.get("wait_ms").asLong());
+      NamedLock lock = vow.locks().acquire(request.get("name").asText(), timeout);
+      locks.put(lock.name(), lock);
+      return Map.of("token", Long.toString(lock.token()));
+    };
+    return CompletableFuture.supplyAsync(() -> respond(acquire), task -> new Thread(task).start()).join();
+  }
+
+  @PostMapping("/unlock")
+  Map<String, Object> unlock(@RequestBody JsonNode request) {
+    locks.get(request.get("name").asText()).close();
+    return Map.of();
+  }
+
+  @PostMapping("/fenced")
+  Map<String, Object> fenced(@RequestBody JsonNode request) {
+    String name = request.get("name").asText();
+    return respond(() -> transactions.execute(status -> {
+      if (request.has("token")) {
+        worker.resource().fence(name, request.get("token").asLong());
+      } else {
+        worker.resource().fence(locks.get(name));
+      }
+      worker.execute(request.get("sql"));
+      return Map.of("outcome", "committed");
+    }));
+  }
+
+  private static Map<String, Object> respond(Supplier<Map<String, Object>> action) {
+    try {
+      return action.get();
+    } catch (VowException error) {
+      return Map.of("outcome", lowerCase(error.outcome()), "code", error.code(), "remedy", error.remedy(),
+          "message", error.getMessage(), "retryable", error.isRetryable());
+    } catch (RuntimeException error) {
+      return Map.of("outcome", "rolled_back", "code", "", "remedy", "", "message", error.toString(), "retryable", false);
+    }
+  }
+
+  private static String lowerCase(Enum<?> constant) {
+    return constant.name().toLowerCase(Locale.ROOT);
   }
 }

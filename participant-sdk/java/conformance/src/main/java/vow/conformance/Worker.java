@@ -5,8 +5,14 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.UncheckedIOException;
 import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.sql.Connection;
+import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.UUID;
 import org.springframework.http.HttpHeaders;
 import org.springframework.http.HttpMethod;
 import org.springframework.http.HttpStatusCode;
@@ -16,8 +22,13 @@ import org.springframework.stereotype.Component;
 import org.springframework.web.client.RestClient;
 import vow.Call;
 import vow.Message;
+import vow.NamedLock;
+import vow.RefusedException;
 import vow.Resource;
 import vow.Saga;
+import vow.SagaRun;
+import vow.SagaStep;
+import vow.TccAction;
 import vow.Vow;
 
 /** Executes the work and the SQL of a request. */
@@ -30,12 +41,17 @@ class Worker {
   private final JdbcTemplate database;
   private final RestClient http;
   private final ObjectMapper json;
+  private TccAction<JsonNode> transfer; // null with BANK_XA_ONLY
 
   Worker(Vow vow, JdbcTemplate database, RestClient.Builder http, ObjectMapper json) {
     this.vow = vow;
     this.database = database;
     this.http = http.build();
     this.json = json;
+
+    if (System.getenv("BANK_XA_ONLY") == null) {
+      registerCallbacks(resource().name());
+    }
   }
 
   static void ignoringErrorsIf(boolean isIgnoring, Runnable action) {
@@ -49,7 +65,13 @@ class Worker {
   }
 
   void run(JsonNode work) {
+    if (work.has("locked")) {
+      runLocked(work.get("locked"));
+    }
     ignoringErrorsIf(work.path("ignore").asBoolean(), () -> execute(work.path("xa")));
+    if (work.has("tcc")) {
+      transfer.call(work.get("tcc"));
+    }
     if (work.has("saga")) {
       vow.sagas().start(Saga.of(work.at("/saga/saga").toString()).withInput(work.at("/saga/input")));
     }
@@ -88,6 +110,70 @@ class Worker {
     }
   }
 
+  private void registerCallbacks(String name) {
+    transfer = vow.action(name, "transfer", JsonNode.class)
+        .onTry(payload -> execute(payload.get("try")))
+        .onConfirm(payload -> execute(payload.get("confirm")))
+        .onCancel(payload -> execute(payload.get("cancel")))
+        .register();
+
+    vow.step(name, "apply", JsonNode.class, JsonNode.class)
+        .onExecute(this::apply)
+        .onCompensate((input, output) -> execute(output))
+        .register();
+
+    vow.saga(name, JsonNode.class, this::runSaga);
+  }
+
+  private JsonNode apply(JsonNode input) {
+    execute(input.get("execute"));
+    if (input.path("refuse").asBoolean()) {
+      throw new RefusedException("the account is closed");
+    }
+    return input.get("compensate");
+  }
+
+  private List<Object> runSaga(SagaRun saga, JsonNode elements) {
+    List<Object> outputs = new ArrayList<>();
+    for (JsonNode element : elements) {
+      outputs.add(takeStep(saga, element));
+
+      if (element.has("bug") && Files.exists(Path.of(element.get("bug").asText()))) {
+        throw new IllegalStateException("no discount");
+      }
+      if (element.has("refuse")) {
+        throw new RefusedException("not approved");
+      }
+    }
+    return outputs;
+  }
+
+  private Object takeStep(SagaRun saga, JsonNode element) {
+    String name = element.get("name").asText();
+    if (element.has("record")) {
+      return saga.record(name, UUID.class, UUID::randomUUID);
+    }
+    if (element.has("timeout_ms")) {
+      Duration timeout = Duration.ofMillis(element.get("timeout_ms").asLong());
+      return saga.waitFor(name, Object.class, timeout, Map.of("is late", true));
+    }
+    if (element.has("wait")) {
+      return saga.waitFor(name, JsonNode.class);
+    }
+
+    var step = SagaStep.named(element.get("call").asText(), JsonNode.class, JsonNode.class);
+    return saga.step(name, step, element.get("input"));
+  }
+
+  private void runLocked(JsonNode locked) {
+    try (NamedLock lock = vow.locks().acquire(locked.get("name").asText(), Duration.ofSeconds(30))) {
+      if (locked.path("fence").asBoolean()) {
+        resource().fence(lock);
+      }
+      run(locked.get("work"));
+    }
+  }
+
   private void call(JsonNode call) {
     // The SDK marks hosts and not calls, so a marked call uses another spelling of the address.
     String url = call.get("url").asText();
@@ -121,7 +207,7 @@ class Worker {
     return isReverted && expected.contains(status.value());
   }
 
-  private Resource resource() {
+  Resource resource() {
     return vow.resource(System.getenv("BANK_NAME"));
   }
 

@@ -38,8 +38,10 @@ public final class Database {
    * @param xid null if the branch begins without one
    * @param isolation a constant of {@link Connection}, or {@code TRANSACTION_NONE} for the default
    * @param isLocal true if the transaction has been local so far, and so keeps the settings of the connection
+   * @param hasBarrierRow true if the coordinator will rely on the branch's local commit, which so needs a checked database
    */
-  public record Settings(String path, String xid, int isolation, boolean isReadOnly, boolean isLocal) {}
+  public record Settings(
+      String path, String xid, int isolation, boolean isReadOnly, boolean isLocal, boolean hasBarrierRow) {}
 
   /** A way to take a connection from the pool. */
   public interface ConnectionSource {
@@ -52,6 +54,7 @@ public final class Database {
   private final String tablePrefix;
   private final HolderKey holderKey = new HolderKey(this);
   private volatile Product product; // null before the first connection
+  private volatile boolean isMariadb;
 
   final Coordinator coordinator;
   /** The physical connections that the cluster has accepted. */
@@ -85,9 +88,10 @@ public final class Database {
   public Product product() throws SQLException {
     if (product == null) {
       try (Connection connection = pool.getConnection()) {
+        isMariadb = connection.getMetaData().getDatabaseProductVersion().contains("MariaDB");
         product = switch (connection.getMetaData().getDatabaseProductName()) {
           case "PostgreSQL" -> Product.POSTGRES;
-          case "MySQL" -> Product.MYSQL;
+          case "MySQL", "MariaDB" -> Product.MYSQL;
           default -> Product.OTHER;
         };
       }
@@ -100,13 +104,18 @@ public final class Database {
     return isEnlisted && product() == Product.MYSQL;
   }
 
+  /** Returns false if the server is known to keep a prepared branch with its connection. Requires {@link #product}. */
+  public boolean mayDetachBranches() {
+    return !isMariadb;
+  }
+
   /** Takes a connection for a new branch, which has not begun yet. Throws the pool's exception. */
   public Branch newBranch(Settings settings, ConnectionSource source) throws SQLException {
     boolean mayPrepare = isEnlisted && !settings.isReadOnly();
     if (product() == Product.POSTGRES && mayPrepare) {
       return new PostgresBranch(this, source.get(), settings);
     }
-    if (product() == Product.MYSQL && mayPrepare && !settings.isLocal()) {
+    if (product() == Product.MYSQL && mayPrepare && (!settings.isLocal() || settings.xid() != null)) {
       return new MysqlBranch(this, source.get(), settings);
     }
     return new JdbcBranch(this, source.get(), settings);
@@ -128,7 +137,7 @@ public final class Database {
   }
 
   /** Requires that the database has had a branch. */
-  boolean isPostgres() {
+  public boolean isPostgres() {
     return product == Product.POSTGRES;
   }
 
@@ -138,9 +147,9 @@ public final class Database {
       return Errors.DATA_SOURCE_NOT_ENLISTED.with(name, name);
     }
     if (product == Product.OTHER) {
-      return Errors.LOCAL_ONLY.with(name, "this SDK supports only PostgreSQL and MySQL", "use one of those databases");
+      return Errors.LOCAL_ONLY.with(name, "this SDK supports only PostgreSQL, MySQL and MariaDB", "use one of those");
     }
     return Errors.LOCAL_ONLY.with(name, "it has begun as a local transaction, which MySQL cannot prepare",
-        "begin the outermost transaction with @VowTransactional or Vow.run()");
+        "begin the outermost transaction with @VowTransactional or Vow.run(), or set vow.xa-for-local");
   }
 }

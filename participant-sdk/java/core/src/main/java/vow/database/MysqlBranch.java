@@ -7,21 +7,25 @@ import vow.VowException;
 import vow.database.DatabaseCheck.Identity;
 import vow.internal.Errors;
 
-/** A branch on MySQL. Without an xid, it is the local transaction of a saga step. */
+/**
+ * A branch on MySQL or MariaDB. Without an xid, it is the local transaction of a callback. A prepared branch of MariaDB
+ * stays with its connection, so a transaction can only read there, and has to write in TCC actions.
+ */
 final class MysqlBranch extends XaBranch {
   private static final int CONNECTION_LOST = 2013;
 
   /** The session's own settings wait in user variables, which costs no round trip. */
   private static final String SAVE_SETTINGS = "@vow_autocommit = @@session.autocommit, "
       + "@vow_row_lock_timeout = @@session.innodb_lock_wait_timeout, @vow_lock_timeout = @@session.lock_wait_timeout";
-  private static final String CHANGE_SETTINGS = "SESSION autocommit = 0, SESSION innodb_lock_wait_timeout = "
-      + LOCK_TIMEOUT_SECONDS + ", SESSION lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS + ", @vow_session = 1";
+  private static final String LIMIT_LOCK_WAITS = "SESSION innodb_lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS
+      + ", SESSION lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS;
   private static final String RESTORE_SETTINGS = "SET SESSION autocommit = @vow_autocommit, "
       + "innodb_lock_wait_timeout = @vow_row_lock_timeout, lock_wait_timeout = @vow_lock_timeout, @vow_session = NULL";
   private static final String SELECT_BRIEFLY = "select /*+ SET_VAR(lock_wait_timeout = " + LOCK_TIMEOUT_SECONDS + ") */";
   private static final String ROLLBACK = "ROLLBACK AND NO CHAIN NO RELEASE";
 
   private boolean hasChangedSettings;
+  private boolean hasLimitedLockWaits;
 
   MysqlBranch(Database database, Connection connection, Database.Settings settings) {
     super(database, connection, settings);
@@ -43,6 +47,19 @@ final class MysqlBranch extends XaBranch {
   @Override
   public boolean isTransient(SQLException error) {
     return Errors.mysql(number(error)).isRetryable();
+  }
+
+  @Override
+  public void limitLockWaits() throws SQLException {
+    if (!hasLimitedLockWaits) {
+      execute("SET " + LIMIT_LOCK_WAITS);
+      hasLimitedLockWaits = true;
+    }
+  }
+
+  @Override
+  boolean canPrepare() {
+    return xid == null || detachesBranches();
   }
 
   @Override
@@ -93,7 +110,7 @@ final class MysqlBranch extends XaBranch {
 
   @Override
   void sendRollback() throws SQLException {
-    if (xid == null) {
+    if (!isXa()) {
       execute(ROLLBACK);
       return;
     }
@@ -156,22 +173,42 @@ final class MysqlBranch extends XaBranch {
 
   private void sendBegin() throws SQLException {
     loadSession();
-    if (xid != null && !"ON".equals(session.setting())) {
-      throw Errors.LOCAL_ONLY.with(database.name(), "its server does not detach a prepared branch from its session",
-          "use MySQL 8.0.29 or later, with xa_detach_on_prepare");
-    }
 
-    // Without SESSION, the level applies to the next transaction only.
-    String level = isolationLevel(settings.isolation()).replace(' ', '-');
-    execute("SET " + SAVE_SETTINGS + ", " + CHANGE_SETTINGS + ", @@transaction_isolation = '" + level + "'");
+    // A transaction that has been local so far keeps the connection's timeouts and its level.
+    hasLimitedLockWaits = !settings.isLocal();
+    boolean setsLevel = !settings.isLocal() || settings.isolation() != Connection.TRANSACTION_NONE;
+    String level = isolationLevel(settings.isolation());
+
+    var sql = new StringBuilder("SET " + SAVE_SETTINGS + ", SESSION autocommit = 0, @vow_session = 1");
+    if (hasLimitedLockWaits) {
+      sql.append(", ").append(LIMIT_LOCK_WAITS);
+    }
+    if (setsLevel && detachesBranches()) { // Without SESSION, the level applies to the next transaction only.
+      sql.append(", @@transaction_isolation = '").append(level.replace(' ', '-')).append("'");
+    }
+    execute(sql.toString());
     hasChangedSettings = true;
-    if (xid != null) {
+
+    if (setsLevel && !detachesBranches()) { // MariaDB has another name for that variable.
+      execute("SET TRANSACTION ISOLATION LEVEL " + level);
+    }
+    if (isXa()) {
       execute("XA START " + xaId());
+    } else if (!canPrepare()) {
+      execute("START TRANSACTION READ ONLY");
     }
   }
 
+  private boolean detachesBranches() {
+    return session != null && "ON".equals(session.setting());
+  }
+
+  private boolean isXa() {
+    return xid != null && detachesBranches();
+  }
+
   private void sendCommit() throws SQLException {
-    if (xid == null) {
+    if (!isXa()) {
       execute("COMMIT AND NO CHAIN NO RELEASE");
       return;
     }

@@ -10,11 +10,11 @@ import java.util.Arrays;
 import vow.internal.Errors;
 import vow.internal.Names;
 
-/** The statements for messages and saga steps, which run in a branch. */
+/** The statements for messages, fences and HTTP saga steps, which run in a branch. */
 public final class Tables {
   private static final int LOCK_SLOTS = 250_000;
   /** The deadline of a row that stays until the agent has seen the end of its saga. */
-  private static final long UNTIL_RELEASED = 253402300800000L;
+  public static final long UNTIL_RELEASED = 253402300800000L;
 
   /** The row of a saga step. It {@code isNew} if this request has inserted it. The payload may be null. */
   public record StepRow(long nonce, String state, byte[] payload, boolean isNew) {}
@@ -52,6 +52,23 @@ public final class Tables {
         : "on duplicate key update uses = uses + 1";
     update("insert into " + database.table("vow_fence") + " (name, token) values (?, 0) " + change,
         "outbox/" + Long.remainderUnsigned(hash, LOCK_SLOTS));
+  }
+
+  /** Raises the token of a lock's row, and locks that row. Returns false if it already has a later token. */
+  public boolean fence(String lock, long token) throws SQLException {
+    String table = database.table("vow_fence");
+    String insert = "insert into " + table + " (name, token) values (?, " + token + ") ";
+    if (database.isPostgres()) {
+      String raise = "on conflict (name) do update set token = excluded.token where vow_fence.token <= excluded.token";
+      return update(insert + raise, lock) == 1;
+    }
+
+    // After a crash, a prepared branch keeps only the locks of the rows that it has changed.
+    update(insert + "on duplicate key update token = greatest(token, " + token + "), uses = uses + 1", lock);
+    String sql = "select 1 from " + table + " where name = ? and token = " + token + " limit 1 for update";
+    try (PreparedStatement statement = prepare(sql, lock); ResultSet rows = statement.executeQuery()) {
+      return rows.next();
+    }
   }
 
   /** Returns false if the row exists. It is then updated, so that the commit waits until the standbys have it. */
@@ -105,13 +122,13 @@ public final class Tables {
     branch.execute(sql);
   }
 
-  private int update(String sql, Object... values) throws SQLException {
+  int update(String sql, Object... values) throws SQLException {
     try (PreparedStatement statement = prepare(sql, values)) {
       return statement.executeUpdate();
     }
   }
 
-  private PreparedStatement prepare(String sql, Object... values) throws SQLException {
+  PreparedStatement prepare(String sql, Object... values) throws SQLException {
     PreparedStatement statement = branch.connection.prepareStatement(sql);
     for (int index = 0; index < values.length; index++) {
       if (values[index] == null) {

@@ -9,7 +9,6 @@ import java.util.List;
 import vow.VowException;
 import vow.database.DatabaseCheck.Identity;
 import vow.internal.Errors;
-import vow.internal.Json;
 import vow.internal.Names;
 import vow.internal.Response;
 
@@ -17,17 +16,11 @@ import vow.internal.Response;
  * A branch that can be prepared: the database makes its work durable and keeps its locks, until some session commits or
  * rolls it back by name. This process only prepares and votes. An agent, which outlives it, commits the branch.
  *
- * <p>After a failure, this process would rather roll back than leave the locks to the agent, but that is not always
- * safe. Suppose that it sends its vote, the coordinator commits the transaction, and the response is lost. A rollback
- * after that timeout would revert this branch while the agents commit the others. So the process may roll back a
- * prepared branch only before its vote leaves ({@link #takeVote}), or after the coordinator has responded that the
- * transaction is rolled back ({@link #onRolledBack}).
- *
  * <p>The last write of a branch is its <em>marker</em>, a row in {@code vow_xa}. A name that is no longer prepared may
  * have been committed or rolled back, and the marker tells which, because it exists only if the work has committed. The
  * insert also reads a value that the begin has stored in the session, so it fails if the session has been reset.
  */
-public abstract sealed class XaBranch extends Branch permits MysqlBranch, PostgresBranch {
+public abstract sealed class XaBranch extends Branch implements Voter permits MysqlBranch, PostgresBranch {
   final Names.Preparation preparation;
   String xid; // null until it is known
   Database.Session session;
@@ -43,6 +36,7 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
     xid = settings.xid();
   }
 
+  @Override
   public Names.Preparation preparation() {
     return preparation;
   }
@@ -52,6 +46,9 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
   public final boolean hasOnlyRead() {
     if (!super.hasOnlyRead()) {
       return false;
+    }
+    if (!canPrepare()) { // The server would have rejected a write.
+      return true;
     }
 
     List<String> suspects = new ArrayList<>();
@@ -91,6 +88,7 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
   /** Writes the marker, prepares the branch, and releases the connection. After a failure, it must not vote. */
   public final void prepare(String transactionId, boolean hasMessagesWithoutXid) {
     xid = transactionId;
+    requireWritable();
     if (checkFailure != null) {
       runOrDiscard(this::checkInBranch, this::checkError);
     }
@@ -101,20 +99,14 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
     release();
   }
 
-  /** Returns the vote of the prepared branch. From now on, only the verdict rolled_back permits a rollback. */
+  @Override
   public final ObjectNode takeVote() {
     mayRollBackPrepared = false;
     hasVoted = true;
-    return Json.object()
-        .put("branch", preparation.branch())
-        .put("nonce", preparation.nonce())
-        .put("resource", database.name())
-        .put("vote_kind", "prepared")
-        .put("is_stateless", true)
-        .put("table_id", session.tableId());
+    return Voter.vote(preparation, database, session.tableId());
   }
 
-  /** Records that the coordinator will never commit this branch. */
+  @Override
   public final void onRolledBack(Response response) {
     mayRollBackPrepared |= hasVoted;
     hasVoted = false;
@@ -125,12 +117,12 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
     }
   }
 
-  /** Returns whether the coordinator may count this branch's vote. */
+  @Override
   public final boolean hasVoted() {
     return hasVoted;
   }
 
-  /** Rolls back a prepared branch if that is permitted. The agent finishes it in any other case, or after an error. */
+  @Override
   public final void rollBackPrepared() {
     if (!mayRollBackPrepared) {
       return;
@@ -145,6 +137,19 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
         other.setAutoCommit(hadAutoCommit);
       }
     });
+  }
+
+  /** Returns false if the branch has an xid, but its server cannot pass a prepared branch to an agent. */
+  boolean canPrepare() {
+    return true;
+  }
+
+  @Override
+  public final void requireWritable() {
+    if (!canPrepare()) {
+      throw Errors.LOCAL_ONLY.with(database.name(), "its server does not detach a prepared branch from its session",
+          "write in a TCC action, or use MySQL 8.0.29 or later, with xa_detach_on_prepare");
+    }
   }
 
   abstract void sendPrepare(boolean hasMessagesWithoutXid) throws SQLException;
@@ -185,7 +190,7 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
     } catch (VowException error) {
       // Work without an xid may commit locally, which needs neither the coordinator nor an agent.
       boolean isWrongDatabase = List.of(Errors.DATABASE_REJECTED.code(), Errors.TRANSIENT.code()).contains(error.code());
-      if (xid != null || isWrongDatabase) {
+      if (needsVerdict() || isWrongDatabase) {
         throw error;
       }
       checkFailure = error;
@@ -240,8 +245,12 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
     };
   }
 
+  private boolean needsVerdict() {
+    return xid != null && !settings.isLocal() || settings.hasBarrierRow();
+  }
+
   private void checkDatabase(DatabaseCheck.IdentityReader reader) throws SQLException {
-    var check = new DatabaseCheck(database.coordinator, database.name(), xid != null);
+    var check = new DatabaseCheck(database.coordinator, database.name(), needsVerdict());
     DatabaseCheck.Result result = check.run(session, reader);
 
     session = session.withCheck(result.tableId(), result.isFinal() ? readMarkers(result.cluster()) : null);
@@ -250,10 +259,10 @@ public abstract sealed class XaBranch extends Branch permits MysqlBranch, Postgr
     }
   }
 
-  /** Repeats the check of the begin. Only PostgreSQL prepares a branch that has begun without an xid. */
+  /** Repeats the check of the begin, for a branch that has begun as a local transaction. */
   private void checkInBranch() throws SQLException {
-    // The snapshot of a stricter level has an old position.
-    if (!queryRow("show transaction_isolation").contains("read committed")) {
+    // The snapshot of a stricter level, such as MySQL's default, has an old position.
+    if (!database.isPostgres() || !queryRow("show transaction_isolation").contains("read committed")) {
       throw checkFailure;
     }
     checkDatabase(this::readIdentity);

@@ -120,6 +120,7 @@ public final class Coordinator {
   private Response attempt(Request request) {
     int position = route.get();
     Deadline start = Deadline.after(Duration.ZERO);
+    request.sentAt = start;
     Response response = exchange(position, request, start.plus(CALL_TIMEOUT).plus(request.wait));
 
     if (response != Response.NONE) {

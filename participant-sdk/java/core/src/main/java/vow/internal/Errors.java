@@ -1,6 +1,7 @@
 // Code generated from common/errors by `./dev generate`. DO NOT EDIT.
 package vow.internal;
 
+import static vow.Outcome.COMMITTED;
 import static vow.Outcome.ROLLED_BACK;
 import static vow.Outcome.UNKNOWN;
 
@@ -23,6 +24,9 @@ public final class Errors {
   public static final ErrorTemplate SAGA_UNAVAILABLE = new ErrorTemplate("VOW-5001", "unavailable", ROLLED_BACK, true,
         "no coordinator accepted the saga request, so it had no effect: {}",
         "check the cluster with `vow cluster status`, then repeat the request");
+  public static final ErrorTemplate LOCK_UNAVAILABLE = new ErrorTemplate("VOW-5001", "unavailable", ROLLED_BACK, true,
+        "no coordinator accepted the request for the lock '{}': {}",
+        "check the cluster with `vow cluster status`, then request the lock again");
   public static final ErrorTemplate BAD_OPTIONS = new ErrorTemplate("VOW-5004", "misuse", ROLLED_BACK, false,
         "{}",
         "{}");
@@ -53,6 +57,9 @@ public final class Errors {
   public static final ErrorTemplate DEADLINE_PASSED = new ErrorTemplate("VOW-5006", "rolled_back", ROLLED_BACK, true,
         "the branch on {} cannot {}: the transaction's deadline has passed",
         "raise the timeout of @VowTransactional, or vow.timeout, or shorten the transaction");
+  public static final ErrorTemplate DATABASE_DEADLINE_PASSED = new ErrorTemplate("VOW-5006", "rolled_back", ROLLED_BACK, true,
+        "{} cannot {}: the transaction's deadline has passed by the database's clock",
+        "raise the timeout of @VowTransactional, or vow.timeout, or check for clock skew between the database and the coordinator");
   public static final ErrorTemplate INCOMPLETE_CALL = new ErrorTemplate("VOW-5007", "rolled_back", ROLLED_BACK, true,
         "cannot commit '{}': a call to another service was not completed",
         "pass every successful response to Call.complete(), and throw if a call fails");
@@ -71,15 +78,36 @@ public final class Errors {
   public static final ErrorTemplate BAD_RESPONSE = new ErrorTemplate("VOW-5009", "rolled_back", ROLLED_BACK, false,
         "a service's response does not list its prepared branches: {}",
         "check the service's data, because its work may have committed; make it return the headers from Vow.serve() unchanged or, if it uses Seata, mark the call as `seata` and begin with registered = true");
+  public static final ErrorTemplate ACTION_UNKNOWN = new ErrorTemplate("VOW-5010", "error", UNKNOWN, true,
+        "cannot finish {}: this process has no action{}",
+        "register the action at startup under its original name; Vow retries automatically");
+  public static final ErrorTemplate ALREADY_TRIED = new ErrorTemplate("VOW-5012", "error", ROLLED_BACK, true,
+        "duplicate request: branch {} was already tried as {}",
+        "the first request may still succeed");
+  public static final ErrorTemplate ALREADY_CANCELLED = new ErrorTemplate("VOW-5012", "rolled_back", ROLLED_BACK, true,
+        "branch {} was cancelled before it completed",
+        "its transaction is rolled back");
+  public static final ErrorTemplate ALREADY_COMMITTED = new ErrorTemplate("VOW-5012", "error", COMMITTED, false,
+        "duplicate request: branch {} is already committed",
+        "no action is needed: the first request did the work");
   public static final ErrorTemplate DUPLICATE_BRANCH = new ErrorTemplate("VOW-5012", "error", ROLLED_BACK, true,
         "branch {} was finished by another request, so this duplicate is rolled back",
         "no action is needed: the work takes effect at most once");
   public static final ErrorTemplate DUPLICATE_CALL = new ErrorTemplate("VOW-5012", "error", ROLLED_BACK, true,
         "the shared branch on {} has already served this call, so the duplicate is not run",
         "no action is needed: the work takes effect at most once");
+  public static final ErrorTemplate CANNOT_COMMIT = new ErrorTemplate("VOW-5016", "error", UNKNOWN, false,
+        "{} cannot be committed: {}",
+        "check that this is the right database; if it has lost the branch, apply the missing changes before you run `vow tx force-branch`");
+  public static final ErrorTemplate CANNOT_ROLL_BACK = new ErrorTemplate("VOW-5017", "error", UNKNOWN, false,
+        "{} cannot be rolled back: it is committed",
+        "this should never happen; preserve the database and report a bug");
   public static final ErrorTemplate SHARED_IN_USE = new ErrorTemplate("VOW-5018", "error", ROLLED_BACK, true,
         "the shared branch on {} is in use by another call of the same transaction",
         "make calls that share a branch sequentially");
+  public static final ErrorTemplate TRY_IN_DOUBT = new ErrorTemplate("VOW-5019", "rolled_back", ROLLED_BACK, true,
+        "branch {} was abandoned because the outcome of its local transaction is unknown: {}",
+        "any work of the branch is cancelled, at the latest after its deadline");
   public static final ErrorTemplate SERVICE_FAILED = new ErrorTemplate("VOW-5020", "service_error", ROLLED_BACK, false,
         "{} returned an error: {}{}",
         "{}");
@@ -92,6 +120,15 @@ public final class Errors {
   public static final ErrorTemplate CALL_WAITED_FOR_LOCK = new ErrorTemplate("VOW-5023", "rolled_back", ROLLED_BACK, true,
         "'{}' timed out waiting for a lock: {}",
         "if an earlier call of this transaction has written the same row, use the call mode `shared`, and not `separate`");
+  public static final ErrorTemplate STEP_UNKNOWN = new ErrorTemplate("VOW-5030", "error", ROLLED_BACK, true,
+        "this process has no saga step '{}'",
+        "register it with Vow.step() at startup; Vow retries automatically");
+  public static final ErrorTemplate MISSING_COMPENSATION = new ErrorTemplate("VOW-5030", "error", ROLLED_BACK, true,
+        "cannot compensate the completed step '{}': this process has no compensation for it",
+        "pass a compensation to Vow.step(); Vow retries until then");
+  public static final ErrorTemplate OUTPUT_TOO_LONG = new ErrorTemplate("VOW-5032", "error", ROLLED_BACK, false,
+        "step '{}' was rolled back: its output of {} bytes exceeds the limit of 65536",
+        "store large data in the database and return a key");
   public static final ErrorTemplate SAGA_REQUEST_TOO_LARGE = new ErrorTemplate("VOW-5032", "misuse", ROLLED_BACK, false,
         "the saga's {} is too large: {} bytes",
         "store large data in a database and pass a key");
@@ -107,6 +144,18 @@ public final class Errors {
   public static final ErrorTemplate SAGA_REQUEST_REJECTED = new ErrorTemplate("VOW-5036", "misuse", ROLLED_BACK, false,
         "the coordinator rejected the saga request: {}",
         "correct the request in the application");
+  public static final ErrorTemplate STEP_ROW_LOST = new ErrorTemplate("VOW-5037", "error", ROLLED_BACK, false,
+        "cannot compensate the completed step '{}': its row in vow_branch is missing",
+        "check that all processes of the resource use one database; restore the row, or pause the saga, revert the step manually and run `vow saga skip --compensated`");
+  public static final ErrorTemplate LOCK_HELD = new ErrorTemplate("VOW-5041", "lock_timeout", ROLLED_BACK, false,
+        "timed out waiting for the lock '{}': it is held by {}",
+        "raise the lock's timeout, or inspect the holders and waiters with `vow lock list`");
+  public static final ErrorTemplate LOCK_CYCLE = new ErrorTemplate("VOW-5042", "deadlock", ROLLED_BACK, true,
+        "deadlock detected: lock cycle {} -> {}",
+        "release the held locks and start over; always acquire locks in the same order");
+  public static final ErrorTemplate LOCK_IS_LOST = new ErrorTemplate("VOW-5043", "lock_lost", ROLLED_BACK, false,
+        "the lock '{}' is lost: {}",
+        "acquire the lock again, and reread the data that it protects");
   public static final ErrorTemplate ACCESS_DENIED = new ErrorTemplate("VOW-5046", "misuse", ROLLED_BACK, false,
         "the coordinator denied access for '{}': {}",
         "fix the client's credentials or its grant");

@@ -1,26 +1,59 @@
 package vow.internal;
 
+import com.fasterxml.jackson.core.JsonGenerator;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.core.json.JsonWriteFeature;
 import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.JsonSerializer;
+import com.fasterxml.jackson.databind.MapperFeature;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.SerializationFeature;
+import com.fasterxml.jackson.databind.SerializerProvider;
+import com.fasterxml.jackson.databind.cfg.JsonNodeFeature;
 import com.fasterxml.jackson.databind.json.JsonMapper;
+import com.fasterxml.jackson.databind.module.SimpleModule;
 import com.fasterxml.jackson.databind.node.JsonNodeFactory;
 import com.fasterxml.jackson.databind.node.MissingNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.SortedSet;
 
 /** The SDK's use of Jackson, which does not appear in the public interface. */
 public final class Json {
-  private static final ObjectMapper MAPPER = JsonMapper.builder()
+  private static final JsonMapper MAPPER = JsonMapper.builder()
       .findAndAddModules()
       .disable(SerializationFeature.WRITE_DATES_AS_TIMESTAMPS)
       .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
       .enable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS, DeserializationFeature.USE_BIG_DECIMAL_FOR_FLOATS)
+      .disable(JsonNodeFeature.STRIP_TRAILING_BIGDECIMAL_ZEROES)
       .build();
+
+  /** The order of a hash table, and that of the getters which reflection finds, can differ in each process. */
+  private static final ObjectMapper DETERMINISTIC_MAPPER = MAPPER.rebuild()
+      .enable(SerializationFeature.ORDER_MAP_ENTRIES_BY_KEYS)
+      .enable(MapperFeature.SORT_PROPERTIES_ALPHABETICALLY)
+      .addModule(new SimpleModule("sorted sets").addSerializer(Set.class, new SetSerializer()))
+      .build();
+
+  private static final class SetSerializer extends JsonSerializer<Object> {
+    @Override
+    public void serialize(Object set, JsonGenerator output, SerializerProvider provider) throws IOException {
+      List<JsonNode> elements = new ArrayList<>();
+      ((Set<?>) set).forEach(element -> elements.add(fromDeterministically(element)));
+
+      if (!(set instanceof LinkedHashSet || set instanceof SortedSet)) {
+        elements.sort(Comparator.comparing(JsonNode::toString));
+      }
+      provider.defaultSerializeValue(elements, output);
+    }
+  }
 
   private Json() {}
 
@@ -58,7 +91,13 @@ public final class Json {
     return MAPPER.valueToTree(value);
   }
 
+  /** Converts a value like {@link #from}. Equal values have the same text in every process. */
+  public static JsonNode fromDeterministically(Object value) {
+    return DETERMINISTIC_MAPPER.valueToTree(value);
+  }
+
+  /** Throws IllegalArgumentException if the value does not fit the type. */
   public static <T> T to(JsonNode value, Class<T> type) {
-    return value.isMissingNode() ? null : MAPPER.convertValue(value, type);
+    return value.isMissingNode() || type == Void.class ? null : MAPPER.convertValue(value, type);
   }
 }

@@ -20,6 +20,8 @@ public final class Names {
   public static final String SHARED_PATH = "f".repeat(16);
   public static final Pattern XID = Pattern.compile("[0-9a-v]{40}");
   public static final Pattern RESOURCE = Pattern.compile("[A-Za-z0-9._-]{1,64}");
+  /** The name of an action, a saga, a step or a signal. */
+  public static final Pattern CALLBACK = Pattern.compile("[A-Za-z0-9_-]{1,64}");
 
   static final long MAX_SEQUENCE = (1L << 28) - 1;
   private static final long MAX_NONCE = (1L << 40) - 1;
@@ -76,6 +78,16 @@ public final class Names {
 
   public static String branch(String path, String resource) {
     return sha256(path + "." + resource).substring(0, 10);
+  }
+
+  /** Returns the branch of a try. {@code index} counts the tries of a path on all resources. */
+  public static String barrier(String path, String resource, int index) {
+    return "-" + sha256(path + "." + resource + "." + index).substring(0, 9);
+  }
+
+  /** Returns the least xid of a cluster. */
+  public static String firstXid(long cluster) {
+    return xid(cluster, 0, 0, 0, 0, 0, 0);
   }
 
   public static String preparedName(String xid, Preparation preparation) {

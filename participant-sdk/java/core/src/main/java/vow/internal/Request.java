@@ -11,6 +11,7 @@ public final class Request {
   final Duration wait; // for which the node may hold the request
   int attemptsInDoubt;
   volatile boolean hasFailed; // An attempt has had no response.
+  Deadline sentAt; // of the latest attempt
   String lastFailure = "no node has responded";
 
   private Request(String method, String path, ObjectNode body, Duration wait) {
@@ -44,6 +45,11 @@ public final class Request {
   /** Returns whether an attempt may have taken effect without a response that says so. */
   public boolean isInDoubt() {
     return attemptsInDoubt > 0;
+  }
+
+  /** Returns the time at which the latest attempt began. */
+  public Deadline sentAt() {
+    return sentAt;
   }
 
   /** Describes the latest failed attempt. */

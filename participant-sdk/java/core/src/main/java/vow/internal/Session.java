@@ -1,18 +1,15 @@
 package vow.internal;
 
-import static vow.internal.Coordinator.CALL_TIMEOUT;
-
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
-import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicLong;
 import vow.internal.Response.Verdict;
 
 /**
- * A session with the coordinator, whose thread polls for the commands on shared branches. It announces no resource, so
- * it gets no other command. A failed poll does not end it, because a successor would not get the commands for its
- * branches. It also issues xids, and its expiry tells the leader that this process has died.
+ * A session with the coordinator, whose thread polls for commands. A failed poll does not end it, because a successor
+ * would not get the commands for its shared branches. It also issues xids, and its expiry tells the leader that this
+ * process has died.
  */
 public final class Session {
   private static final Duration POLL_WAIT = Duration.ofSeconds(1);
@@ -37,11 +34,9 @@ public final class Session {
   /** The state of the leader. {@code clockOffsetMillis} is its clock, less the monotonic one. */
   private record Observation(Freshness freshness, long epoch, long clockOffsetMillis) {}
 
-  public record Command(String action, String xid, String branch, long nonce, String resource) {}
-
   public interface Listener {
-    /** Executes the command, or throws so that the coordinator repeats it. Commands run concurrently. */
-    void execute(Command command);
+    /** Starts the command on another thread. Without a {@linkplain Session#report report}, the coordinator repeats it. */
+    void onCommand(Session session, Command command);
 
     /** Returns whether the session should close, and then never uses it again. */
     boolean retireIfIdle(Session session);
@@ -53,19 +48,19 @@ public final class Session {
   private final Coordinator coordinator;
   private final String id;
   private final Listener listener;
-  private final Executor executor;
+  private final Reports reports;
   private final JsonNode opened;
   private final AtomicLong sequence = new AtomicLong();
   private volatile Observation latest;
   private volatile Request currentPoll; // null before the first
   private volatile boolean isClosed;
 
-  private Session(Coordinator coordinator, JsonNode opened, Listener listener, Executor executor) {
+  private Session(Coordinator coordinator, JsonNode opened, Listener listener) {
     this.coordinator = coordinator;
     this.id = opened.path("session").asText();
     this.opened = opened;
     this.listener = listener;
-    this.executor = executor;
+    this.reports = new Reports(coordinator, path("/reports"));
   }
 
   /** Returns the name under which the cluster shows this process. */
@@ -82,10 +77,9 @@ public final class Session {
     return Request.post("/v1/sessions", isOptional ? body.put("is_optional", true) : body);
   }
 
-  /** Begins to poll the session that {@link #openRequest} has opened. */
-  public static Session start(
-      Coordinator coordinator, Response opened, Freshness freshness, Listener listener, Executor executor) {
-    var session = new Session(coordinator, opened.body(), listener, executor);
+  /** Returns the session of a response. It must {@link #startPolling} before it expires. */
+  public static Session open(Coordinator coordinator, Response opened, Freshness freshness, Listener listener) {
+    var session = new Session(coordinator, opened.body(), listener);
     session.observe(opened, freshness);
 
     // An older leader would commit a branch that no agent can finish.
@@ -93,13 +87,23 @@ public final class Session {
       session.close();
       throw Errors.SHARING_UNSUPPORTED.with("the coordinator");
     }
-
-    Timers.newThread("vow-session", session::poll).start();
     return session;
+  }
+
+  public void startPolling() {
+    Timers.newThread("vow-session", this::poll).start();
   }
 
   public String id() {
     return id;
+  }
+
+  public long cluster() {
+    return opened.path("cluster_id").asLong();
+  }
+
+  public void report(ObjectNode report) {
+    reports.send(report);
   }
 
   /** Returns whether the leader has just confirmed the session, and supports late votes. */
@@ -117,7 +121,7 @@ public final class Session {
     }
 
     Observation leader = latest;
-    return Names.xid(opened.path("cluster_id").asLong(), opened.path("term").asLong(),
+    return Names.xid(cluster(), opened.path("term").asLong(),
         monotonicMillis() + leader.clockOffsetMillis(), timeoutSeconds, leader.epoch(), Long.parseLong(id), number);
   }
 
@@ -141,7 +145,7 @@ public final class Session {
         }
 
         observe(response, freshness);
-        response.body().path("commands").forEach(command -> executor.execute(() -> executeAndReport(command)));
+        response.body().path("commands").forEach(command -> listener.onCommand(this, Command.of(command)));
         if (listener.retireIfIdle(this)) {
           close();
         }
@@ -162,25 +166,6 @@ public final class Session {
 
   private static long monotonicMillis() {
     return Math.floorDiv(System.nanoTime(), 1_000_000);
-  }
-
-  private void executeAndReport(JsonNode fields) {
-    JsonNode preparation = fields.path("preparation");
-    var command = new Command(fields.path("action").asText(), fields.path("xid").asText(),
-        preparation.path("branch").asText(), preparation.path("nonce").asLong(), fields.path("resource").asText());
-
-    ObjectNode reports = Json.object();
-    ObjectNode report = reports.putArray("reports").addObject();
-    report.put("xid", command.xid()).put("action", command.action()).set("preparation", preparation);
-    try {
-      listener.execute(command);
-      report.put("completed", true);
-    } catch (RuntimeException error) {
-      report.put("completed", false).put("error", Names.truncate(String.valueOf(error.getMessage()), 256));
-    }
-
-    // After a lost report, the coordinator repeats the command.
-    coordinator.send(Request.post(path("/reports"), reports), Deadline.after(CALL_TIMEOUT), response -> true);
   }
 
   private String path(String suffix) {

@@ -21,7 +21,6 @@ import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.bind.handler.NoUnboundElementsBindHandler;
 import org.springframework.boot.context.properties.source.UnboundElementsSourceFilter;
 import org.springframework.boot.ssl.SslBundles;
-import org.springframework.context.Lifecycle;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
 import org.springframework.context.annotation.Role;
@@ -65,6 +64,8 @@ public class VowAutoConfiguration {
         .timeout(properties.timeout())
         .coordinatorTimeout(properties.coordinatorTimeout())
         .outcomeTimeout(properties.outcomeTimeout())
+        .leaseTtl(properties.leaseTtl())
+        .xaForLocal(properties.xaForLocal())
         .hosts(properties.hosts())
         .sharedHosts(properties.sharedHosts())
         .separateHosts(properties.separateHosts())
@@ -94,6 +95,7 @@ public class VowAutoConfiguration {
     Vow vow = builder.build();
     manager = new VowTransactionManager(vow, guard, beans.getBeanProvider(PersistenceExceptionTranslator.class));
     vow.integrate(manager);
+    vow.stop(); // A callback may need beans that do not exist yet.
     return vow;
   }
 
@@ -108,23 +110,9 @@ public class VowAutoConfiguration {
     return manager;
   }
 
-  /** Spring stops this bean after the web server, and before it closes any pool. */
   @Bean
-  Lifecycle vowPendingVotes(Vow vow) {
-    return new Lifecycle() {
-      @Override
-      public void start() {}
-
-      @Override
-      public void stop() {
-        vow.awaitPendingVotes();
-      }
-
-      @Override
-      public boolean isRunning() {
-        return true;
-      }
-    };
+  VowLifecycle vowLifecycle(Vow vow) {
+    return new VowLifecycle(vow);
   }
 
   @Bean

@@ -31,9 +31,11 @@ import vow.internal.Errors;
  * @param instanceUrl Address at which the other instances reach this one. The default is that of each connection.
  * @param steps Path patterns of HTTP saga steps, by resource name. Needed only with several resources.
  * @param maxBody Largest response in a transaction, which is buffered until the vote, and largest forwarded request.
- * @param timeout Default time limit of each attempt at a transaction, and the time limit of a saga step.
+ * @param timeout Default time limit of each attempt at a transaction, and that of a saga step or a TCC callback.
  * @param coordinatorTimeout Time without a coordinator after which new transactions fail.
  * @param outcomeTimeout Time after its deadline for which the outcome of a transaction is queried.
+ * @param leaseTtl Time after which a process that has stopped responding loses its named locks.
+ * @param xaForLocal Whether a plain @Transactional on MySQL begins with XA START, so that it can use a second database.
  * @param endpoints HTTP addresses of the coordinator's nodes. The default is 127.0.0.1.
  * @param token Bearer token for the coordinator. It enables TLS.
  * @param caFile PEM file of the nodes' certificate authorities. It enables TLS.
@@ -63,6 +65,8 @@ public record VowProperties(
     @DefaultValue("10s") @DurationUnit(ChronoUnit.SECONDS) Duration timeout,
     @DefaultValue("5s") @DurationUnit(ChronoUnit.SECONDS) Duration coordinatorTimeout,
     @DefaultValue("30s") @DurationUnit(ChronoUnit.SECONDS) Duration outcomeTimeout,
+    @DefaultValue("10s") @DurationUnit(ChronoUnit.SECONDS) Duration leaseTtl,
+    boolean xaForLocal,
     List<String> endpoints,
     String token,
     String caFile,
