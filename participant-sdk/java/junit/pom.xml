@@ -11,6 +11,11 @@
 
   <dependencies>
     <dependency>
+      <groupId>invalid.vow</groupId>
+      <artifactId>vow-core</artifactId>
+      <version>${project.version}</version>
+    </dependency>
+    <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter-api</artifactId>
     </dependency>

@@ -1,4 +1,7 @@
 // The conformance program, which tests/clients/conformance/README.md specifies.
+import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+
 import express from "express";
 import mysql from "mysql2/promise";
 import pg from "pg";
@@ -8,7 +11,9 @@ import { enlistMysql } from "vow-sdk/mysql2";
 import { enlistPostgres } from "vow-sdk/pg";
 
 interface Work {
+  locked?: { name: string; fence?: boolean; work: Work };
   xa?: string[];
+  tcc?: Transfer;
   ignore?: boolean;
   saga?: { saga: object; input: unknown };
   call?: Call;
@@ -18,6 +23,25 @@ interface Work {
   status?: number;
   catch?: boolean;
   body?: unknown;
+}
+
+type Transfer = Record<"try" | "confirm" | "cancel", string[]>;
+
+interface StepInput {
+  execute: string[];
+  compensate: string[];
+  refuse?: boolean;
+}
+
+interface SagaElement {
+  name: string;
+  call?: string;
+  input?: StepInput;
+  record?: boolean;
+  wait?: boolean;
+  timeout_ms?: number;
+  refuse?: boolean;
+  bug?: string;
 }
 
 interface Call {
@@ -45,7 +69,7 @@ const { BANK_NAME: resource = "", BANK_DATABASE: url = "", BANK_PORT: port } = p
 const POOL_SIZE = 32;
 const CONNECT_TIMEOUT_MS = 5000;
 
-vow.configure({ outcomeTimeoutMs: 4000 });
+vow.configure({ outcomeTimeoutMs: 4000, leaseTtlMs: Number(process.env.BANK_LEASE_MS ?? 10_000) });
 const call = vow.wrapFetch(["127.0.0.1"], {
   sharedHosts: ["127.0.0.2"],
   seataHosts: ["127.0.0.3"],
@@ -56,6 +80,8 @@ const callSeata = vow.wrapFetch([], { seataHosts: ["127.0.0.1", "127.0.0.2", "12
 /** The driver's connections, by which a statement can bypass the SDK. */
 const connections: { query(sql: string): unknown }[] = [];
 const pool = openPool();
+const transfer = process.env.BANK_XA_ONLY ? undefined : defineCallbacks();
+const locks = new Map<string, vow.Lock>();
 
 function openPool(): Queryable & ({ connect(): Promise<Connection> } | { getConnection(): Promise<Connection> }) {
   const options = { responseTimeoutMs: Number(process.env.BANK_SOCKET_TIMEOUT_MS) };
@@ -72,14 +98,89 @@ function openPool(): Queryable & ({ connect(): Promise<Connection> } | { getConn
   return enlistPostgres(resource, plain, options);
 }
 
+function defineCallbacks(): vow.Action<Transfer> {
+  vow.defineStep(resource, "apply", {
+    async execute(input: StepInput) {
+      await execute(input.execute);
+      if (input.refuse) {
+        throw new vow.RefusedError("the account is closed");
+      }
+      return input.compensate;
+    },
+    compensate: (_input, output) => execute(output),
+  });
+
+  vow.defineSaga(resource, runSaga);
+
+  return vow.defineAction(resource, "transfer", {
+    try: (payload: Transfer) => execute(payload.try),
+    confirm: (payload) => execute(payload.confirm),
+    cancel: (payload) => execute(payload.cancel),
+  });
+}
+
+async function runSaga(saga: vow.SagaRun, elements: SagaElement[]): Promise<unknown[]> {
+  const outputs = [];
+  for (const element of elements) {
+    outputs.push(await takeStep(saga, element));
+
+    if (element.bug && existsSync(element.bug)) {
+      throw new TypeError("no discount");
+    }
+    if (element.refuse) {
+      throw new vow.RefusedError("not approved");
+    }
+  }
+  return outputs;
+}
+
+function takeStep(saga: vow.SagaRun, element: SagaElement): Promise<unknown> {
+  const { name, timeout_ms: timeoutMs } = element;
+  if (element.record) {
+    return saga.record(name, randomUUID);
+  }
+  if (element.wait) {
+    return saga.waitFor(name, timeoutMs ? { timeoutMs, fallback: { "is late": true } } : undefined);
+  }
+  return saga.step(name, { call: element.call }, element.input);
+}
+
+/** Responds with the result of the handler, or with its error. */
+function route(path: string, handle: (request: any) => Promise<object>): void {
+  app.post(path, async (request, response) => {
+    try {
+      response.json(await handle(request.body));
+    } catch (error) {
+      const {
+        outcome = "rolled_back",
+        code = "",
+        remedy = "",
+        retryable = false,
+      } = error instanceof vow.VowError ? error : {};
+      response.json({ outcome, code, remedy, retryable, message: String(error) });
+    }
+  });
+}
+
 async function ignoringErrorsIf(isIgnoring: boolean | undefined, action: () => Promise<unknown>): Promise<void> {
   await action().catch((error: unknown) => (isIgnoring ? undefined : Promise.reject(error)));
 }
 
 async function perform(work: Work): Promise<void> {
-  const { xa = [], saga, call: nestedCall, joined } = work;
+  const { locked, xa = [], tcc, saga, call: nestedCall, joined } = work;
 
+  if (locked) {
+    await vow.withLock(locked.name, {}, async (lock) => {
+      if (locked.fence) {
+        await vow.fence(resource, lock);
+      }
+      await perform(locked.work);
+    });
+  }
   await ignoringErrorsIf(work.ignore, () => execute(xa));
+  if (tcc) {
+    await transfer!(tcc);
+  }
   if (saga) {
     await vow.startSaga(saga.saga, { input: saga.input });
   }
@@ -140,30 +241,45 @@ app.use("/serve/unshared", middleware({ ...options, share: false }));
 app.use(middleware(options));
 app.use(express.json({ type: () => true, limit: "2mb" }));
 
-app.post("/run", async (request, response) => {
-  const { work, timeout_ms: timeoutMs, attempts: maxAttempts, calls, registered } = request.body;
+route("/run", async ({ work, timeout_ms: timeoutMs, attempts: maxAttempts, calls, registered }) => {
   const needsXid = Object.keys(work).join() !== "xa";
-  try {
-    const { xid, attempt } = await vow.transaction(
-      { name: "bank", timeoutMs, maxAttempts, calls, registered },
-      async (transaction) => {
-        // The SDK has recorded the failure of the call, and reports it instead of the commit.
-        await perform(work).catch((error: unknown) =>
-          error instanceof CallFailed ? undefined : Promise.reject(error),
-        );
-        return { xid: needsXid ? await transaction.xid() : "", attempt: transaction };
-      },
-    );
-    response.json({ outcome: "committed", xid, visible: attempt.visible });
-  } catch (error) {
-    const {
-      outcome = "rolled_back",
-      code = "",
-      remedy = "",
-      retryable = false,
-    } = error instanceof vow.VowError ? error : {};
-    response.json({ outcome, code, remedy, retryable, message: String(error) });
-  }
+  const { xid, attempt } = await vow.transaction(
+    { name: "bank", timeoutMs, maxAttempts, calls, registered },
+    async (transaction) => {
+      // The SDK has recorded the failure of the call, and reports it instead of the commit.
+      await perform(work).catch((error: unknown) => (error instanceof CallFailed ? undefined : Promise.reject(error)));
+      return { xid: needsXid ? await transaction.xid() : "", attempt: transaction };
+    },
+  );
+  return { outcome: "committed", xid, visible: attempt.visible };
+});
+
+route("/start", async ({ saga, input, key }) => ({ id: await vow.startSaga(saga, { input, key }) }));
+
+route("/signal", async ({ id, signal, body }) => ({ result: await vow.signalSaga(id, signal, body) }));
+
+route("/wait", async ({ id, timeout_ms: timeoutMs }) => {
+  const { state, result = null } = await vow.waitForSaga(id, timeoutMs);
+  return { state, result };
+});
+
+route("/lock", async ({ name, wait_ms: waitMs }) => {
+  const lock = await vow.acquireLock(name, { waitMs });
+  locks.set(name, lock);
+  return { token: String(lock.token) };
+});
+
+route("/unlock", async ({ name }) => {
+  await locks.get(name)!.release();
+  return {};
+});
+
+route("/fenced", async ({ name, token, sql }) => {
+  await vow.transaction("fenced", async () => {
+    await vow.fence(resource, token ? { name, token: Number(token) } : locks.get(name)!);
+    await execute(sql);
+  });
+  return { outcome: "committed" };
 });
 
 app.post(["/serve", "/serve/unused", "/serve/unshared"], async (request, response) => {
@@ -198,4 +314,4 @@ app.post("/compensation", async (request, response) => {
 });
 
 const server = app.listen(Number(port), "127.0.0.1");
-process.on("SIGTERM", () => server.close(() => process.exit()));
+process.on("SIGTERM", () => server.close(() => void vow.stopWorker().then(() => process.exit())));

@@ -24,12 +24,14 @@ export interface Span {
 export interface Settings extends Credentials {
   /** The nodes of the cluster, separated by commas. The default is VOW_ENDPOINTS, or else 127.0.0.1. */
   endpoints?: string;
-  /** The default time limit of a transaction, and that of a saga step. The default is 10 s. */
+  /** The default time limit of a transaction, and that of a saga step or a TCC callback. The default is 10 s. */
   timeoutMs?: number;
   /** The time without a coordinator after which new work fails. The default is 5 s. */
   coordinatorTimeoutMs?: number;
   /** The time after its deadline for which the outcome of a transaction is queried. The default is 30 s. */
   outcomeTimeoutMs?: number;
+  /** The time after which a process that has stopped responding loses its named locks. The default is 10 s. */
+  leaseTtlMs?: number;
   /**
    * True if work that outlives its transaction, such as a listener or a timer, waits for the commit, and then runs without
    * a transaction. It fails after a rollback. By default, it always fails.
@@ -45,6 +47,7 @@ export class Client {
   readonly coordinator: Coordinator;
   readonly timeoutMs: number;
   readonly outcomeTimeoutMs: number;
+  readonly leaseTtlMs: number;
 
   constructor(readonly settings: Settings) {
     const text = settings.endpoints ?? variable("VOW_ENDPOINTS") ?? "127.0.0.1";
@@ -62,6 +65,7 @@ export class Client {
     this.coordinator = new Coordinator(endpoints, transport, validTimeout(settings.coordinatorTimeoutMs ?? 5000));
     this.timeoutMs = validTimeout(settings.timeoutMs ?? 10_000);
     this.outcomeTimeoutMs = validTimeout(settings.outcomeTimeoutMs ?? 30_000);
+    this.leaseTtlMs = validTimeout(settings.leaseTtlMs ?? 10_000);
   }
 }
 
@@ -84,7 +88,8 @@ export function configure(settings: Settings): void {
 }
 
 const SETTINGS =
-  "endpoints token caFile certFile keyFile timeoutMs coordinatorTimeoutMs outcomeTimeoutMs deferLateWork tracer onWarning";
+  "endpoints token caFile certFile keyFile timeoutMs coordinatorTimeoutMs outcomeTimeoutMs leaseTtlMs " +
+  "deferLateWork tracer onWarning";
 
 /** @internal */
 export function client(): Client {

@@ -3,6 +3,7 @@ export type { Isolation } from "./database/statements.js";
 export { type Outcome, OutcomeUnknownError, VowError } from "./errors.js";
 export { type CallInit, type FetchOptions, wrapFetch } from "./integrations/fetch.js";
 export { type EnlistOptions, exemptPool } from "./integrations/pools.js";
+export { acquireLock, fence, type Lock, type LockOptions, tryLock, withLock } from "./locks/locks.js";
 export { type Message, once, publish } from "./messages.js";
 export { type SagaOptions, type SagaStatus, type SignalResult, signalSaga, startSaga, waitForSaga } from "./sagas.js";
 export { afterCommit, currentTransaction, waitForOutcome, withoutTransaction } from "./scope.js";
@@ -11,3 +12,7 @@ export { transaction, type TransactionOptions } from "./transaction/initiator.js
 export { RequestServer, trustHeader } from "./transaction/serve.js";
 export type { Labels } from "./wire/names.js";
 export type { CallMode } from "./wire/uses.js";
+export { type Action, type ActionCallbacks, defineAction } from "./worker/actions.js";
+export { defineSaga, type SagaFunction, type SagaRun, type StepOptions } from "./worker/saga-runs.js";
+export { defineStep, RefusedError, type Step, type StepCallbacks, type StepContext } from "./worker/steps.js";
+export { runWorker, stopWorker } from "./worker/worker.js";

@@ -131,11 +131,12 @@ function withTable<T>(operation: string, resource: string, table: string, access
     if (!transaction) {
       throw errors.messageNotAllowed(operation, resource, "no transaction is active");
     }
-    return transaction.track(`${operation}()`, () => writeTo(transaction, resource, table, access));
+    return transaction.track(`${operation}()`, () => writeToTable(transaction, resource, table, access));
   });
 }
 
-async function writeTo<T>(
+/** @internal Runs statements on one of Vow's tables, in the transaction's branch. */
+export async function writeToTable<T>(
   transaction: BaseTransaction,
   resource: string,
   table: string,

@@ -18,6 +18,8 @@ export interface SagaOptions {
   /** The idempotency key, with which a repeated start returns the first saga. A start in a transaction has none. */
   key?: string;
   labels?: Labels;
+  /** The time after which a saga as code aborts, including its sleeps and waits. The default is 24 hours. */
+  timeoutMs?: number;
 }
 
 export interface SagaStatus {
@@ -35,7 +37,7 @@ export type SignalResult = "accepted" | "duplicate" | "timed_out" | "saga_finish
 /**
  * Starts a saga, and returns its ID. In a transaction, the saga starts if and only if that commits.
  *
- * @param saga a definition, or the name of a saga as code that a service in another language runs
+ * @param saga a definition, or the name of a saga as code that this service or another one has defined
  *
  * @example
  * ```ts
@@ -154,8 +156,9 @@ export async function waitForSaga(id: string, timeoutMs: number): Promise<SagaSt
 }
 
 function encodeStart(saga: object | string, options: SagaOptions): object {
-  rejectUnknownOptions(options, "input key labels");
-  return copyAsJson("start", { saga, input: options.input ?? null, labels: formatLabels(options.labels ?? {}) });
+  rejectUnknownOptions(options, "input key labels timeoutMs");
+  const { input = null, labels = {}, timeoutMs } = options;
+  return copyAsJson("start", { saga, input, labels: formatLabels(labels), timeout_ms: timeoutMs });
 }
 
 /** A transaction sends the request only with its commit, and the application may change its objects until then. */

@@ -60,7 +60,8 @@ class Case:
 
 
 def places_of(program):
-    return [place for place, (mode, _) in PLACES.items() if mode in (*program.modes, "saga")]
+    places = [place for place, (mode, _) in PLACES.items() if mode in (*program.modes, "saga")]
+    return [place for place in places if place != "shared branch" or not program.sdk.is_stateless]  # It lacks that route.
 
 
 @contextlib.contextmanager

@@ -95,7 +95,7 @@ class Transactions(ConformanceTest):
             self.assert_outcome(transfer.run(), "committed")
             effects = {program.name: program.database.effects() for program in (service, initiator)}
             self.assertEqual(transfer.verify(effects), "committed")
-            if service.database.server.port:
+            if service.database.server.port and not (mode == "xa" and self.sdk.is_stateless):  # Its agent commits.
                 service.network.trap.wait()
 
     @on_each_database

@@ -76,6 +76,8 @@ export interface Owner {
   readonly deadline: Deadline;
   readonly client: Client;
   readonly knownXid: string | undefined;
+  /** True if the coordinator will rely on the branch's local commit, which so needs a checked database. */
+  readonly hasBarrierRow: boolean;
 
   /** Returns the xid for a database that needs it at the begin. A saga step has none. */
   xidForBegin(): Promise<string | undefined>;
@@ -85,6 +87,23 @@ export interface Owner {
   onTransientError(branch: Branch, error: unknown, isLockTimeout: boolean): void;
   /** Learns that the server rejects all statements, until a return to a savepoint. */
   onAborted(branch: Branch, error: VowError): void;
+}
+
+/** A branch whose work is durable, and awaits the outcome: a prepared transaction, or a try of TCC. */
+export interface Voter {
+  readonly preparation: Preparation;
+  /** Whether the coordinator may count this branch's vote. */
+  readonly hasVoted: boolean;
+
+  /** Returns the vote. From now on, only the verdict rolled_back permits a rollback. */
+  takeVote(): object;
+  /** Records that the coordinator will never commit this branch. */
+  onRolledBack(response: Response): void;
+}
+
+/** Returns the vote of a branch that another process may finish. */
+export function preparedVote(preparation: Preparation, resource: string, tableId: number): object {
+  return { ...preparation, resource, vote_kind: "prepared", is_stateless: true, table_id: tableId };
 }
 
 /** The facts that hold for the life of a connection. */
@@ -118,7 +137,7 @@ const accepted = new WeakMap<Database, WeakMap<object, Facts>>();
 type State = "unused" | "active" | "prepared" | "voted" | "finished";
 
 /** A transaction's work in one database. Its statements run one at a time, on one connection. */
-export abstract class Branch {
+export abstract class Branch implements Voter {
   readonly preparation: Preparation;
   /** True if the branch has published a message before its transaction had an xid. */
   hasMessagesWithoutXid = false;
@@ -167,9 +186,16 @@ export abstract class Branch {
     return this.#wordsOfReads === undefined;
   }
 
-  /** Whether the coordinator may count this branch's vote. */
   get hasVoted(): boolean {
     return this.#state === "voted";
+  }
+
+  /** Returns the table ID of a branch that has begun. Throws if no agent has created Vow's tables. */
+  requireRegistered(): number {
+    if (this.facts.tableId === 0) {
+      throw this.notRegistered();
+    }
+    return this.facts.tableId;
   }
 
   /** Makes the branch begin at this level, or at least verifies that it has. */
@@ -228,9 +254,8 @@ export abstract class Branch {
   /** Ends a request's work in a shared branch. Throws for a mistake that would otherwise fail only the later prepare. */
   async keepCall(): Promise<void> {
     await this.#executeOwn(...this.checkStatements(), RELEASE_CALL_SAVEPOINT);
-    if (this.facts.tableId === 0) {
-      throw this.notRegistered();
-    }
+    this.requirePreparable();
+    this.requireRegistered();
   }
 
   /** Reverts a request's work in a shared branch, and keeps that of the earlier ones. */
@@ -277,9 +302,8 @@ export abstract class Branch {
       if (this.#checkFailure) {
         await this.#runOwn((connection) => this.#checkInBranch(connection));
       }
-      if (this.facts.tableId === 0) {
-        throw this.notRegistered();
-      }
+      this.requirePreparable();
+      this.requireRegistered();
       await this.#end(this.prepareStatements(), (error) => this.prepareError(error));
       this.#state = "prepared";
     });
@@ -295,19 +319,11 @@ export abstract class Branch {
     });
   }
 
-  /** Returns the vote of the prepared branch. From now on, only the verdict rolled_back permits a rollback. */
   takeVote(): object {
     this.#state = "voted";
-    return {
-      ...this.preparation,
-      resource: this.database.name,
-      vote_kind: "prepared",
-      is_stateless: true,
-      table_id: this.facts.tableId,
-    };
+    return preparedVote(this.preparation, this.database.name, this.facts.tableId);
   }
 
-  /** Records that the coordinator will never commit this branch. */
   onRolledBack(response: Response): void {
     if (this.#state === "voted") {
       this.#state = "prepared";
@@ -380,6 +396,9 @@ export abstract class Branch {
   protected abstract prepareError(error: unknown): VowError;
   /** Returns whether a prepare or a commit with this error may have taken effect. */
   protected abstract isInDoubt(error: unknown): boolean;
+
+  /** Throws if the server cannot pass a prepared branch to an agent. */
+  protected requirePreparable(): void {}
 
   protected get preparedName(): string {
     return this.xid === undefined ? this.database.name : preparedName(this.xid, this.preparation);
@@ -485,11 +504,11 @@ export abstract class Branch {
     }
 
     // Work without an xid may commit locally, which needs neither the coordinator nor an agent.
-    const hasXid = this.owner.knownXid !== undefined;
+    const needsVerdict = this.owner.knownXid !== undefined || this.owner.hasBarrierRow;
     try {
-      await this.#checkDatabase(connection, hasXid);
+      await this.#checkDatabase(connection, needsVerdict);
     } catch (error) {
-      if (hasXid || !(error instanceof VowError) || WRONG_DATABASE_CODES.includes(error.code)) {
+      if (needsVerdict || !(error instanceof VowError) || WRONG_DATABASE_CODES.includes(error.code)) {
         throw error;
       }
       this.#checkFailure = error;

@@ -31,7 +31,10 @@ const RESTORE_SETTINGS =
   "innodb_lock_wait_timeout = @vow_row_lock_timeout, lock_wait_timeout = @vow_lock_timeout, @vow_session = NULL";
 const COMMIT = "COMMIT AND NO CHAIN NO RELEASE";
 
-/** A branch on MySQL. Without an xid, it is the local transaction of a saga step. */
+/**
+ * A branch on MySQL or MariaDB. Without an xid, it is the local transaction of a callback. A prepared branch of MariaDB stays
+ * with its connection, so a branch there must either only read, or be the only one.
+ */
 export class MysqlBranch extends Branch {
   protected async readFacts(connection: Connection): Promise<Facts> {
     const { rows } = await connection.execute("SHOW SESSION VARIABLES LIKE 'xa_detach_on_prepare'");
@@ -67,18 +70,27 @@ export class MysqlBranch extends Branch {
   }
 
   protected beginStatements(): string[] {
-    if (this.xid && this.facts.setting !== "ON") {
-      throw errors.localOnly(
-        this.database.name,
-        "its server does not detach a prepared branch from its session",
-        "use MySQL 8.0.29 or later, with xa_detach_on_prepare",
-      );
+    const settings = `SET ${SAVE_SETTINGS}, ${CHANGE_SETTINGS}`;
+    const level = (this.isolation ?? "read committed").toUpperCase();
+
+    // MariaDB has another name for the level's variable.
+    if (this.facts.setting !== "ON") {
+      return [settings, `SET TRANSACTION ISOLATION LEVEL ${level}`];
     }
 
     // Without SESSION, the level applies to the next transaction only.
-    const level = (this.isolation ?? "read committed").toUpperCase().replace(" ", "-");
-    const settings = `SET ${SAVE_SETTINGS}, ${CHANGE_SETTINGS}, @@transaction_isolation = '${level}'`;
-    return this.xid ? [settings, `XA START ${this.#xa}`] : [settings];
+    const start = this.#isXa ? [`XA START ${this.#xa}`] : [];
+    return [`${settings}, @@transaction_isolation = '${level.replace(" ", "-")}'`, ...start];
+  }
+
+  protected override requirePreparable(): void {
+    if (!this.#isXa) {
+      throw errors.localOnly(
+        this.database.name,
+        "its server does not detach a prepared branch from its session",
+        "write in a TCC action, or use MySQL 8.0.29 or later, with xa_detach_on_prepare",
+      );
+    }
   }
 
   protected prepareStatements(): string[] {
@@ -93,18 +105,22 @@ export class MysqlBranch extends Branch {
 
   /** The server does not reveal whether a transaction has written, but a read can do so only through these objects. */
   protected hiddenEffectsQuery(): string {
+    const throughRoles =
+      this.facts.setting === "ON"
+        ? `routine_name FROM information_schema.role_routine_grants UNION ALL SELECT '' FROM DUAL WHERE @@mandatory_roles <> ''`
+        : "'' FROM DUAL WHERE CURRENT_ROLE() <> 'NONE'";
+
     return `SELECT routine_name FROM information_schema.routines WHERE routine_type = 'FUNCTION' AND routine_schema <> 'sys'
-      UNION ALL SELECT routine_name FROM information_schema.role_routine_grants
-      UNION ALL SELECT '' FROM DUAL WHERE @@mandatory_roles <> ''
+      UNION ALL SELECT ${throughRoles}
       UNION ALL SELECT table_name FROM information_schema.views WHERE table_schema <> 'sys' LIMIT 1000000`;
   }
 
   protected commitStatements(): string[] {
-    return this.xid ? [`XA END ${this.#xa}`, `XA COMMIT ${this.#xa} ONE PHASE`] : [COMMIT];
+    return this.#isXa ? [`XA END ${this.#xa}`, `XA COMMIT ${this.#xa} ONE PHASE`] : [COMMIT];
   }
 
   protected async sendRollback(connection: Connection): Promise<unknown> {
-    if (!this.xid) {
+    if (!this.#isXa) {
       return connection.execute("ROLLBACK AND NO CHAIN NO RELEASE");
     }
 
@@ -161,6 +177,10 @@ export class MysqlBranch extends Branch {
 
   protected isInDoubt(error: unknown): boolean {
     return mysqlError(numberOf(error)).code === mysqlError(CONNECTION_LOST).code;
+  }
+
+  get #isXa(): boolean {
+    return Boolean(this.xid) && this.facts.setting === "ON";
   }
 
   get #xa(): string {

@@ -4,7 +4,7 @@ import { type Branch, type Database, NO_XID, withConnectionAside } from "./branc
 
 const LOCK_SLOTS = 250_000n;
 /** The deadline of a row that stays until the agent has seen the end of its saga. */
-const UNTIL_RELEASED = 253402300800000;
+export const UNTIL_RELEASED = 253402300800000;
 
 /** A validated message, whose headers are JSON. */
 export interface OutboxRow {
@@ -25,7 +25,7 @@ export interface StepRow {
 }
 
 /**
- * The statements for messages and saga steps, which run in a branch. Values are hexadecimal literals, so they depend
+ * The statements for messages, fences and HTTP saga steps, which run in a branch. Values are hexadecimal literals, so they depend
  * neither on the connection's character set nor on the application's settings for parameters.
  */
 export class Tables {
@@ -61,6 +61,24 @@ export class Tables {
     );
   }
 
+  /** Raises the token of a lock's row, and locks that row. Returns false if it already has a later token. */
+  async fence(lock: string, token: number): Promise<boolean> {
+    const table = `${this.#prefix}vow_fence`;
+    const insert = `insert into ${table} (name, token) values (${this.#literal(lock)}, ${token})`;
+
+    if (this.#isPostgres) {
+      const raise = this.#onConflict("name", `token = ${token} where vow_fence.token <= ${token}`);
+      return (await this.#branch.execute(`${insert} ${raise}`)).affectedRows === 1;
+    }
+
+    // After a crash, a prepared branch keeps only the locks of the rows that it has changed.
+    const { rows } = await this.#branch.execute(
+      `${insert} ${this.#onConflict("name", `token = greatest(token, ${token}), uses = uses + 1`)}`,
+      `select 1 from ${table} where name = ${this.#literal(lock)} and token = ${token} limit 1 for update`,
+    );
+    return rows.length === 1;
+  }
+
   /** Returns false if the row exists. It is then updated, so that the commit waits until the standbys have it. */
   async insertIntoInbox(consumer: string, id: string): Promise<boolean> {
     const insert =
@@ -79,13 +97,12 @@ export class Tables {
   async lockStep(step: Step): Promise<StepRow> {
     const attempt = Buffer.from(randomHex(16));
     const values = `'${step.xid}', '${step.branch}', 1, 'step', '${step.name}', 'attempting', ${this.#literal(attempt)}`;
-    const payloadInHex = this.#isPostgres ? "pg_catalog.encode(payload, 'hex')" : "hex(payload)";
 
     const { rows } = await this.#branch.execute(
       `insert into ${this.#prefix}vow_branch (xid, branch, nonce, kind, action, state, payload, created_at, deadline) ` +
         `values (${values}, ${this.#now}, ${UNTIL_RELEASED}) ` +
         this.#onConflict("xid, branch", "created_at = vow_branch.created_at + 1"),
-      `select nonce, state, ${payloadInHex} from ${this.#prefix}vow_branch where ${matches(step)} limit 1 for update`,
+      `select nonce, state, ${payloadInHex(this.#branch.database)} from ${this.#prefix}vow_branch where ${matches(step)} limit 1 for update`,
     );
 
     const [nonce, state, hex] = rows[0]!;
@@ -104,11 +121,8 @@ export class Tables {
     );
   }
 
-  /** The server's time in milliseconds. */
   get #now(): string {
-    return this.#isPostgres
-      ? "(extract(epoch from pg_catalog.clock_timestamp()) * 1000)::bigint"
-      : "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)";
+    return now(this.#branch.database);
   }
 
   #onConflict(key: string, change: string): string {
@@ -116,10 +130,7 @@ export class Tables {
   }
 
   #literal(value: string | Uint8Array | undefined): string {
-    if (value === undefined) {
-      return "null";
-    }
-    return this.#isPostgres ? postgresLiteral(value) : `x'${Buffer.from(value).toString("hex")}'`;
+    return literal(this.#branch.database, value);
   }
 }
 
@@ -146,6 +157,24 @@ export function readHolderKey(database: Database): Promise<string> {
     await run(insert);
     return (await run(select))!;
   });
+}
+
+/** Returns the expression for the server's time, in milliseconds. */
+export function now({ dialect }: Database): string {
+  return dialect === "postgres"
+    ? "(extract(epoch from pg_catalog.clock_timestamp()) * 1000)::bigint"
+    : "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)";
+}
+
+export function payloadInHex({ dialect }: Database): string {
+  return dialect === "postgres" ? "pg_catalog.encode(payload, 'hex')" : "hex(payload)";
+}
+
+export function literal({ dialect }: Database, value: string | Uint8Array | undefined): string {
+  if (value === undefined) {
+    return "null";
+  }
+  return dialect === "postgres" ? postgresLiteral(value) : `x'${Buffer.from(value).toString("hex")}'`;
 }
 
 /** Returns an expression of the type text for a string, and of the type bytea for bytes. */

@@ -72,7 +72,7 @@ export function wrapFetch(hosts: readonly string[], options: FetchOptions = {}) 
   return function call(input: string | URL | Request, init: CallInit = {}): Promise<Response> {
     // A step may call anything, and passes its own key on to make that idempotent.
     return inContext("a call", (transaction) =>
-      transaction && transaction.kind !== "step" ? callIn(transaction, input, init) : plainFetch(input, init),
+      transaction && transaction.kind !== "callback" ? callIn(transaction, input, init) : plainFetch(input, init),
     );
   };
 
@@ -153,7 +153,7 @@ function watchOtherClients(): void {
   const warned = new Set<string>();
   const check = (transaction: BaseTransaction, method: string, address: string): Error | undefined => {
     const url = URL.canParse(address) ? new URL(address) : undefined;
-    if (!url || !transaction.isActive || transaction.kind === "step") {
+    if (!url || !transaction.isActive || transaction.kind === "callback") {
       return undefined;
     }
     if (isListed(participants, url)) {

@@ -1,4 +1,5 @@
 // Starts a private coordinator with an agent, for Vitest, node:test or any other runner.
+import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
@@ -8,9 +9,17 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { configure } from "../client.js";
+import { withConnectionAside } from "../database/branch.js";
+import { withoutTransaction } from "../scope.js";
 import { Deadline } from "../time.js";
+import { transaction } from "../transaction/initiator.js";
+import { resourceNamed } from "../transaction/resources.js";
+import type { Action } from "../worker/actions.js";
+import { SKIPPED_WAIT } from "../worker/saga-runs.js";
+import { stopWorker } from "../worker/worker.js";
 
 const START_TIMEOUT_MS = 60_000;
+const WAIT_TIMEOUT_MS = 30_000;
 
 export interface ClusterOptions {
   /** The URL of each resource's database, such as `postgresql://USER:PASSWORD@HOST/NAME` or the same with `mysql://`. */
@@ -22,6 +31,11 @@ export interface ClusterOptions {
 export interface Cluster {
   /** The value of VOW_ENDPOINTS. */
   readonly endpoints: string;
+  /**
+   * Waits until a saga as code sleeps, or waits for a signal with a timeout, and ends that step as if its time had passed.
+   * Returns the name of the step.
+   */
+  skipWait(sagaId: string): Promise<string>;
   stop(): Promise<void>;
 }
 
@@ -84,12 +98,99 @@ export async function startCluster({ databases = {}, flags = [] }: ClusterOption
   configure({ endpoints });
 
   const stop = async () => {
+    await stopWorker();
     const exit = isRunning(child) && once(child, "exit");
     child.ref();
     kill();
     await exit;
   };
-  return { endpoints, stop };
+  return { endpoints, skipWait: (sagaId) => skipWait(`http://${http}/v1/sagas/${sagaId}`), stop };
+}
+
+/**
+ * Runs the try of an action, rolls its transaction back, and compares the tables. It fails unless the try has changed one of
+ * them, and the cancel has restored all. The default is every table of the resource's schema.
+ *
+ * @example
+ * ```ts
+ * import { defineAction } from "vow-sdk";
+ * import { assertCancelRevertsTry } from "vow-sdk/testing";
+ *
+ * const reserve = defineAction("stock", "reserve", {
+ *   try: (count: number) => stock.query("UPDATE item SET quantity = quantity - $1", [count]),
+ *   cancel: (count) => stock.query("UPDATE item SET quantity = quantity + $1", [count]),
+ * });
+ *
+ * await assertCancelRevertsTry(reserve, 2);
+ * ```
+ */
+export async function assertCancelRevertsTry<Payload>(
+  action: Action<Payload>,
+  payload: Payload,
+  tables?: readonly string[],
+): Promise<void> {
+  const readRows = () => withoutTransaction(() => readTables(action.resource, tables));
+  const before = await readRows();
+
+  const rollback = new Error("the test rolls the try back");
+  const trying = transaction("cancel-test", async () => {
+    await action(payload);
+    assert.notDeepEqual(await readRows(), before, "the try has changed none of the tables");
+    throw rollback;
+  });
+  await trying.catch((error: unknown) => (error === rollback ? undefined : Promise.reject(error)));
+
+  assert.deepEqual(await readRows(), before);
+}
+
+/** Returns the sorted rows of each table. */
+function readTables(resource: string, tables: readonly string[] | undefined): Promise<Record<string, string[]>> {
+  const database = resourceNamed(resource);
+  const [schema, quote] = database.dialect === "postgres" ? ["current_schema()", '"'] : ["database()", "`"];
+  const listing = `select table_name from information_schema.tables where table_schema = ${schema}
+    and table_type = 'BASE TABLE' and left(table_name, 4) <> 'vow_'`;
+
+  return withConnectionAside(database, async (connection) => {
+    const names = tables ?? (await connection.execute(listing)).rows.map(([name]) => quote + name + quote);
+    const contents: Record<string, string[]> = {};
+    for (const name of names) {
+      const { rows } = await connection.execute(`select * from ${name}`);
+      contents[name] = rows.map((row) => JSON.stringify(row)).sort();
+    }
+    return contents;
+  });
+}
+
+async function skipWait(url: string): Promise<string> {
+  const until = Deadline.after(WAIT_TIMEOUT_MS);
+  while (true) {
+    const saga = (await (await fetch(url)).json()) as {
+      state?: string;
+      steps?: { name: string; due_ms: number; kind: string }[];
+    };
+    const waiting = saga.steps?.find((step) => step.due_ms > 0);
+
+    if (waiting) {
+      const output = waiting.kind === "sleep" ? null : SKIPPED_WAIT;
+      const body = JSON.stringify({
+        action: "skip",
+        step: waiting.name,
+        output,
+        operator_name: "test",
+        reason: "skipWait()",
+      });
+      const response = await fetch(`${url}/actions`, {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body,
+      });
+      assert.ok(response.ok, await response.text());
+      return waiting.name;
+    }
+
+    assert.ok(saga.state === "running" && !until.hasPassed, `the saga has no timer to skip: ${JSON.stringify(saga)}`);
+    await sleep(20);
+  }
 }
 
 /** Returns the URL without its password, which would be visible in the list of processes. */

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { errors } from "../catalog.js";
 import { client, rejectUnknownOptions, validTimeout } from "../client.js";
 import { storage, within } from "../context.js";
+import type { Branch } from "../database/branch.js";
 import { type Isolation, validIsolation } from "../database/statements.js";
 import { describe, OutcomeUnknownError, VowError } from "../errors.js";
 import { Deadline, ignore, settlesWithin } from "../time.js";
@@ -15,13 +16,11 @@ import type { CallMode } from "../wire/uses.js";
 import type { Transaction } from "./api.js";
 import { requireValidMode } from "./calls.js";
 import { type SessionUse, useOptionalSession } from "./shared.js";
-import { BaseTransaction, inContext, WAIT_FINISHED_MS } from "./transaction.js";
+import { BaseTransaction, GRACE_MS, inContext, WAIT_FINISHED_MS } from "./transaction.js";
 
 const INITIAL_BACKOFF_MS = 10;
 const MAX_BACKOFF_MS = 2000;
 const MAX_SAGAS = 16;
-/** The time after the deadline in which the function usually fails by itself. */
-const GRACE_MS = 1000;
 
 export interface TransactionOptions {
   /** The name in errors, traces and the console. */
@@ -162,7 +161,8 @@ class Attempt extends BaseTransaction {
     const willRetry = () => isRetryable && this.failure!.code !== errors.noCoordinator.code && mayRetry();
 
     // The application may retry by itself, so an error is retryable only once no write of this attempt is visible.
-    const mayHaveVisibleWrites = this.isRegistered || (isRetryable && this.calls.preparations.some(isTcc));
+    const hasOpenTries = this.hasFailedCancel || this.calls.preparations.some(isTcc);
+    const mayHaveVisibleWrites = this.isRegistered || (isRetryable && hasOpenTries);
     if (mayHaveVisibleWrites && this.failure?.outcome !== "unknown") {
       const hasFinished = await this.#awaitRollback(error, willRetry() ? this.#timeoutMs : WAIT_FINISHED_MS);
       if (!hasFinished && isRetryable) {
@@ -204,6 +204,7 @@ class Attempt extends BaseTransaction {
       return this.branches[0]?.commit();
     }
 
+    await Promise.all(this.branches.map((branch) => this.#endIfOnlyRead(branch)));
     await this.prepareBranches();
 
     // Even a call that lists no branch needs the leader, which knows any that a gateway has dropped from the response.
@@ -219,13 +220,24 @@ class Attempt extends BaseTransaction {
     // Called services and early votes hold their locks until the coordinator knows. A registered rollback follows in
     // retryOrThrow().
     const hasCalled = this.calls.count > 0 && this.knownXid !== undefined;
-    const hasVoted = this.branches.some((branch) => branch.hasVoted);
-    const mustNotify = (hasCalled || hasVoted) && !this.#hasRequestedCommit && !this.isRegistered;
-    const [, response] = await Promise.all([this.rollBackBranches(), mustNotify && this.#requestRollback()]);
+    const hasVoted = this.voters.some((branch) => branch.hasVoted);
+    const mayNotify = !this.#hasRequestedCommit && !this.isRegistered;
+    const notifying = mayNotify && (hasCalled || hasVoted) && this.#requestRollback();
+    await this.rollBackBranches();
 
+    // A scan repeats a failed cancel only once the transaction is decided.
+    const response = await (notifying || (mayNotify && this.hasFailedCancel && this.#requestRollback()));
     if (response && response.verdict === "rolled_back") {
-      this.branches.forEach((branch) => branch.onRolledBack(response));
+      this.voters.forEach((branch) => branch.onRolledBack(response));
       await this.rollBackBranches();
+    }
+  }
+
+  /** A branch that has only read needs neither a prepare nor prepared transactions. */
+  async #endIfOnlyRead(branch: Branch): Promise<void> {
+    if (await branch.hasOnlyRead()) {
+      await branch.rollBack();
+      this.removeBranch(branch);
     }
   }
 
@@ -280,7 +292,7 @@ class Attempt extends BaseTransaction {
       ? { preparations: [] }
       : {
           preparations: this.preparations,
-          votes: this.branches.map((branch) => ({ ...branch.takeVote(), xid })),
+          votes: this.voters.map((branch) => ({ ...branch.takeVote(), xid })),
           sagas: this.#sagas,
         };
 
@@ -300,7 +312,7 @@ class Attempt extends BaseTransaction {
         this.hasUnfinishedBranches = Boolean(response.body.unfinished);
         return;
       case "rolled_back":
-        this.branches.forEach((branch) => branch.onRolledBack(response));
+        this.voters.forEach((branch) => branch.onRolledBack(response));
         throw response.toError(this.name);
       case "forgotten":
         throw response.toError(this.name);
@@ -329,7 +341,10 @@ class Attempt extends BaseTransaction {
     if (verdict === "committed") {
       throw this.fail(errors.committedByOther(this.name, cause));
     }
-    return verdict === "rolled_back";
+
+    // The coordinator does not know a try that has not voted.
+    await this.rollBackBranches();
+    return verdict === "rolled_back" && !this.hasFailedCancel;
   }
 
   #request(action: "commit" | "rollback", fields: object, waitMs?: number): Request {

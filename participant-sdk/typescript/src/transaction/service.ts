@@ -163,29 +163,25 @@ export class ServedRequest extends BaseTransaction {
   }
 
   protected async complete(): Promise<void> {
-    if (this.branches.length === 0 && this.calls.count === 0 && !this.#admission.mayBeUnused) {
+    if (this.voters.length === 0 && this.calls.count === 0 && !this.#admission.mayBeUnused) {
       throw errors.handlerUnused(this.name);
     }
 
     await Promise.all(this.branches.map((branch) => this.#endIfOnlyRead(branch)));
     if (this.#admission.shares) {
       await Promise.all(this.branches.map((branch) => branch.keepCall()));
+      this.#requireAccepted(await this.vote(this.tries));
       return this.#keepShared(this.branches);
     }
 
-    if (await this.#lateVotes?.allowsResponse(this.branches)) {
+    if (this.tries.length === 0 && (await this.#lateVotes?.allowsResponse(this.branches))) {
       await this.#respondFirst();
     }
 
     await this.prepareBranches();
     const refusal = await this.vote();
     LateVotes.noteVotes(this.branches, !refusal);
-    if (refusal) {
-      this.#isRolledBackByLeader = refusal.verdict === "rolled_back";
-      throw refusal.verdict === "rolled_back"
-        ? refusal.toError(this.name)
-        : errors.inDoubt(this.name, refusal.describe());
-    }
+    this.#requireAccepted(refusal);
   }
 
   protected async abandon(): Promise<void> {
@@ -193,9 +189,15 @@ export class ServedRequest extends BaseTransaction {
     await this.rollBackBranches();
     this.#entries.forEach((entry) => entry.release());
 
+    // The caller does not know the try, and must neither continue nor retry while its reservation is visible.
+    if (this.hasFailedCancel) {
+      this.#hasFailedToRevert = true;
+      this.replaceFailure(errors.rollbackUnfinished(this.name, this.failure ?? "the handler's error"));
+    }
+
     // A Seata caller could ignore the failure, and commit the part of the request that has voted. It cannot even see a
     // failure that has a 2xx.
-    const mayHaveLeftWork = this.calls.count > 0 || this.branches.some((branch) => branch.hasVoted);
+    const mayHaveLeftWork = this.calls.count > 0 || this.voters.some((branch) => branch.hasVoted);
     if (this.isRegistered && (mayHaveLeftWork || this.#isDuplicate || this.#hasHiddenFailure)) {
       await this.#refuse();
     }
@@ -259,6 +261,13 @@ export class ServedRequest extends BaseTransaction {
     if (!this.#isRolledBackByLeader) {
       const branch = this.branches.find(({ hasVoted }) => !hasVoted) ?? this.branches.at(-1)!;
       await this.#lateVotes!.refuse(this.name, branch, this.failure ?? error, this.deadline);
+    }
+  }
+
+  #requireAccepted(refusal: Response | undefined): void {
+    if (refusal) {
+      this.#isRolledBackByLeader = refusal.verdict === "rolled_back";
+      throw this.#isRolledBackByLeader ? refusal.toError(this.name) : errors.inDoubt(this.name, refusal.describe());
     }
   }
 

@@ -223,12 +223,14 @@ export class Session {
 
     const savepoints = this.#savepoints;
     const effects = this.#open?.effects ?? 0;
+    const { irreversibleWork } = this.#transaction;
     const index = savepoints.findLastIndex(({ name }) => name === statement.name);
 
     if (statement.kind === "savepoint") {
-      savepoints.push({ name: statement.name, effects, calls: earlierCalls });
+      savepoints.push({ name: statement.name, effects, calls: earlierCalls, irreversibleWork });
     } else if (statement.kind === "rollback_to") {
       this.#requireNoEffects(effects - (savepoints[index]?.effects ?? 0));
+      this.#requireNoEffects(irreversibleWork - (savepoints[index]?.irreversibleWork ?? 0));
       this.#transaction.calls.revertAfter(savepoints[index]?.calls ?? 0);
     }
 
@@ -340,7 +342,7 @@ export class Session {
   #requireNoEffects(count: number): void {
     if (count > 0) {
       this.#transaction.preventCommit(
-        `a library's transaction on ${this.#resource} has rolled back after a message, a saga, a callback, or a function call beside it`,
+        `a library's transaction on ${this.#resource} has rolled back after a message, a saga, an action, a fence, a callback, or a function call beside it`,
         "let its failure end the transaction, or do those after the library's transaction",
       );
     }

@@ -18,7 +18,7 @@ import { Deadline, ignore, settlesWithin } from "../time.js";
 import { CommandSession, type Executor } from "../wire/commands.js";
 import { CALL_TIMEOUT_MS } from "../wire/coordinator.js";
 import { branchName, type Preparation, SHARED_PATH } from "../wire/names.js";
-import type { Command, Response } from "../wire/response.js";
+import type { Command, Report, Response } from "../wire/response.js";
 import { Request } from "../wire/transport.js";
 
 const RECEIPT_ENLISTMENT = "1";
@@ -247,22 +247,8 @@ class Group implements Executor {
     return this.members.size > 0 || this.optionalUses > 0;
   }
 
-  async execute({ action, xid, resource, preparation: { branch, nonce } }: Command): Promise<void> {
-    if (nonce !== 0 || (action !== "prepare" && action !== "rollback")) {
-      throw new Error(`only an agent can execute the command ${action} for a prepared branch`);
-    }
-
-    const isReceipt = branch !== branchName(SHARED_PATH, resource);
-    const entry = isReceipt ? undefined : SharedBranch.find(xid, resource);
-    if (action === "rollback") {
-      return entry?.rollBack();
-    }
-    if (entry) {
-      return entry.prepare();
-    }
-
-    const fields = isReceipt ? { vote_kind: "read_only", enlistment: RECEIPT_ENLISTMENT } : { vote_kind: "refused" };
-    await this.vote(xid, { branch, nonce: 1, resource, ...fields }, Deadline.after(0));
+  execute(command: Command): Promise<Report> {
+    return executeSharedCommand(this.#client, command);
   }
 
   /** The leader rolls back the transactions of a lost session. */
@@ -271,15 +257,38 @@ class Group implements Executor {
     this.members.forEach((member) => member.abort("its session with the coordinator was lost"));
   }
 
-  /** Returns the response, and throws without a verdict. The vote names no session, so that the agent gets the commit. */
-  async vote(xid: string, vote: object, deadline: Deadline): Promise<Response> {
-    const request = Request.about(xid, "votes", vote);
-    const response = await this.#client.coordinator.send(request, deadline.plus(CALL_TIMEOUT_MS));
-    if (response.verdict === "no_response" || response.verdict === "overloaded") {
-      throw new Error(`the vote has not reached the coordinator: ${response.describe()}`);
-    }
-    return response;
+  vote(xid: string, vote: object, deadline: Deadline): Promise<Response> {
+    return sendVote(this.#client, xid, vote, deadline);
   }
+}
+
+/** Prepares or rolls back a shared branch. Throws if the command has to be repeated. */
+export async function executeSharedCommand(client: Client, command: Command): Promise<Report> {
+  const { action, xid, resource, preparation } = command;
+  if (preparation.nonce !== 0 || (action !== "prepare" && action !== "rollback")) {
+    throw new Error(`only an agent can execute the command ${action} for a prepared branch`);
+  }
+
+  const isReceipt = preparation.branch !== branchName(SHARED_PATH, resource);
+  const entry = isReceipt ? undefined : SharedBranch.find(xid, resource);
+  if (action === "rollback") {
+    await entry?.rollBack();
+  } else if (entry) {
+    await entry.prepare();
+  } else {
+    const fields = isReceipt ? { vote_kind: "read_only", enlistment: RECEIPT_ENLISTMENT } : { vote_kind: "refused" };
+    await sendVote(client, xid, { branch: preparation.branch, nonce: 1, resource, ...fields }, Deadline.after(0));
+  }
+  return { completed: true };
+}
+
+/** Returns the response, and throws without a verdict. The vote names no session, so that the agent gets the commit. */
+async function sendVote(client: Client, xid: string, vote: object, deadline: Deadline): Promise<Response> {
+  const response = await client.coordinator.send(Request.about(xid, "votes", vote), deadline.plus(CALL_TIMEOUT_MS));
+  if (response.verdict === "no_response" || response.verdict === "overloaded") {
+    throw new Error(`the vote has not reached the coordinator: ${response.describe()}`);
+  }
+  return response;
 }
 
 function keyOf(xid: string, resource: string): string {

@@ -9,18 +9,17 @@
 // the handler. A compensation marks the row as cancelled, and calls its handler only if the step had committed, or if an
 // operator requests it for a step without a row. A step that arrives after its compensation finds the mark, and is refused.
 import { errors } from "../catalog.js";
-import { client, warn } from "../client.js";
-import type { Branch, Database } from "../database/branch.js";
+import { warn } from "../client.js";
+import type { Database } from "../database/branch.js";
 import { type StepRow, Tables } from "../database/tables.js";
 import { VowError } from "../errors.js";
-import { Deadline } from "../time.js";
-import { ROOT_PATH, type Step } from "../wire/names.js";
+import type { Step } from "../wire/names.js";
 import type { ServeResult } from "./api.js";
+import { CallbackTransaction } from "./callback.js";
 import { isSuccess } from "./calls.js";
 import type { ExaminedResult } from "./failures.js";
 import { handlerResponse, problem } from "./problem.js";
 import { FailureResponse } from "./service.js";
-import { BaseTransaction } from "./transaction.js";
 
 const REFUSALS = [402, 422];
 
@@ -28,10 +27,8 @@ const REFUSALS = [402, 422];
  * The local transaction of a step or its compensation. The handler's work follows a savepoint, because a refusal commits
  * the row without that work.
  */
-export class StepTransaction extends BaseTransaction {
-  readonly kind = "step";
+export class StepTransaction extends CallbackTransaction {
   readonly #step: Step;
-  readonly #branch: Branch;
   readonly #tables: Tables;
   /** The response for a failure with a 2xx, which the coordinator would take for a success. */
   #replacement: ServeResult | undefined;
@@ -42,12 +39,10 @@ export class StepTransaction extends BaseTransaction {
     database: Database,
     private readonly isManual: boolean,
   ) {
-    super(step.name, ROOT_PATH, Deadline.after(client().timeoutMs));
+    super(step.name, database);
 
     this.#step = step;
-    this.requireIsolation("read committed");
-    this.#branch = this.branchOn(database);
-    this.#tables = new Tables(this.#branch);
+    this.#tables = new Tables(this.branch);
   }
 
   /** After an error of the SDK, the status is 500, so that the coordinator repeats the request. */
@@ -70,36 +65,13 @@ export class StepTransaction extends BaseTransaction {
     }
   }
 
-  override async openBranch(database: Database): Promise<Branch> {
-    if (database !== this.#branch.database) {
-      throw errors.otherDatabase(database.name, this.#branch.database.name);
-    }
-    return this.#branch;
-  }
-
-  async requireXid(): Promise<string> {
-    throw errors.badOptions("a saga step is a local transaction, and has no xid", "use the header Vow-Saga");
-  }
-
-  async xidForBegin(): Promise<undefined> {
-    return undefined;
-  }
-
-  protected complete(): Promise<void> {
-    return this.#branch.commit();
-  }
-
-  protected abandon(): Promise<void> {
-    return this.rollBackBranches();
-  }
-
   /** Locks the row. Returns nothing if the handler has to run. */
   #storedResponse(): Promise<ServeResult | undefined> {
     return this.#withRow(async () => {
       const row = await this.#tables.lockStep(this.#step);
       const stored = this.#step.isCompensation ? await this.#beginCompensation(row) : this.#responseOfStep(row);
       if (!stored) {
-        await this.#branch.execute("savepoint vow_work");
+        await this.branch.execute("savepoint vow_work");
       }
       return stored;
     });
@@ -145,7 +117,7 @@ export class StepTransaction extends BaseTransaction {
 
     // Both statements fail if the handler has ended the transaction.
     await this.#withRow(async () => {
-      await this.#branch.execute(isRefusal ? "rollback to savepoint vow_work" : "release savepoint vow_work");
+      await this.branch.execute(isRefusal ? "rollback to savepoint vow_work" : "release savepoint vow_work");
       if (!this.#step.isCompensation) {
         const response = Buffer.concat([Buffer.from(String(status)), body]);
         await this.#tables.setStep(this.#step, isRefusal ? "cancelled" : "committed", response);

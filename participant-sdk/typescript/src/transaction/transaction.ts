@@ -4,7 +4,7 @@ import { setImmediate as nextIteration } from "node:timers/promises";
 import { errors } from "../catalog.js";
 import { client, warn } from "../client.js";
 import { storage, within } from "../context.js";
-import type { Branch, Database, Owner } from "../database/branch.js";
+import type { Branch, Database, Owner, Voter } from "../database/branch.js";
 import { isStricter, type Isolation } from "../database/statements.js";
 import { type Outcome, VowError } from "../errors.js";
 import { type Deadline, ignore, settlesWithin } from "../time.js";
@@ -19,6 +19,8 @@ import { Calls } from "./calls.js";
 
 /** The time for which a caller or a callback waits until it can read the committed writes. */
 export const WAIT_FINISHED_MS = 5000;
+/** The time after the deadline in which the application's function usually fails by itself. */
+export const GRACE_MS = 1000;
 const EARLY_VOTE_MS = 1000;
 
 /*
@@ -42,11 +44,21 @@ export interface Savepoint {
   readonly name: string;
   readonly effects: number;
   readonly calls: number;
+  readonly irreversibleWork: number;
 }
 
-/** The common part of an initiator's attempt, a served request and a saga step. */
+/** A TCC branch, in the process that has tried it. */
+export interface Try extends Voter {
+  /** Whether the try still has its effect, although it cannot commit. */
+  readonly hasFailedCancel: boolean;
+  /** Cancels the try, once it has ended, unless it has voted. It never fails. */
+  rollBack(): Promise<void>;
+}
+
+/** The common part of an initiator's attempt, a served request, a saga step and a TCC callback. */
 export abstract class BaseTransaction implements Transaction, Owner {
-  abstract readonly kind: "initiator" | "service" | "step";
+  abstract readonly kind: "initiator" | "service" | "callback" | "saga";
+  readonly hasBarrierRow: boolean = false;
   readonly client = client();
   readonly calls: Calls;
   /** Each branch has at most one, because they share its savepoint. */
@@ -55,6 +67,11 @@ export abstract class BaseTransaction implements Transaction, Owner {
   readonly savepoints = new Map<Branch, Savepoint[]>();
   /** The ends of the running nested functions that have locked rows. */
   readonly lockHolders = new Set<Promise<void>>();
+  readonly tries: Try[] = [];
+  /** The names of the locks with which this transaction has fenced. */
+  readonly fencedLocks = new Set<string>();
+  /** The number of tries and fences, which a return to an earlier savepoint would keep or lose unnoticed. */
+  irreversibleWork = 0;
   /** The xid, once it is known. */
   knownXid: string | undefined;
 
@@ -96,6 +113,15 @@ export abstract class BaseTransaction implements Transaction, Owner {
   /** The branches that have had a statement. */
   get branches(): Branch[] {
     return [...this.#branches.values()].filter((branch) => branch.isUsed);
+  }
+
+  /** The branches that take part in a two-phase commit. */
+  protected get voters(): Voter[] {
+    return [...this.branches, ...this.tries];
+  }
+
+  protected get hasFailedCancel(): boolean {
+    return this.tries.some((branch) => branch.hasFailedCancel);
   }
 
   /** Whether new work in this context has to call `awaitCommit()`, instead of joining the transaction. */
@@ -181,7 +207,11 @@ export abstract class BaseTransaction implements Transaction, Owner {
 
   /** Prevents the commit. Unlike a failure, this is reported only if the application goes on to commit. */
   preventCommit(reason: string, remedy: string): void {
-    this.#obstacle ??= errors.commitPrevented(this.name, reason, remedy);
+    this.addObstacle(errors.commitPrevented(this.name, reason, remedy));
+  }
+
+  addObstacle(error: VowError): void {
+    this.#obstacle ??= error;
   }
 
   /** Runs a part of the SDK in the active transaction. Its errors prevent the commit, even if they are caught. */
@@ -248,7 +278,7 @@ export abstract class BaseTransaction implements Transaction, Owner {
   /** Adds a saga to the commit, and returns the ID that it will have. */
   async addSaga(_saga: object): Promise<string> {
     throw errors.badOptions(
-      "a called service or a saga step cannot start a saga",
+      "a called service, a saga or a TCC callback cannot start a saga",
       "start it in the initiator, or publish a message that starts it",
     );
   }
@@ -281,7 +311,12 @@ export abstract class BaseTransaction implements Transaction, Owner {
 
   /** The own branches and those of all responses, each once. */
   protected get preparations(): Preparation[] {
-    return [...this.branches.map((branch) => branch.preparation), ...this.calls.preparations];
+    return [...this.voters.map((branch) => branch.preparation), ...this.calls.preparations];
+  }
+
+  /** Changes the result, even of a transaction that has finished. */
+  protected replaceFailure(error: VowError): void {
+    this.#failure = this.fail(error);
   }
 
   /** Leaves a branch to its next owner, or forgets one that has finished. */
@@ -365,8 +400,8 @@ export abstract class BaseTransaction implements Transaction, Owner {
   }
 
   /** Sends the votes one by one. Returns the first response that does not accept its vote. */
-  protected async vote(): Promise<Response | undefined> {
-    for (const branch of this.branches) {
+  protected async vote(voters = this.voters): Promise<Response | undefined> {
+    for (const branch of voters) {
       const request = Request.about(this.knownXid!, "votes", branch.takeVote());
       const response = await this.client.coordinator.send(request, this.deadline.plus(CALL_TIMEOUT_MS));
       if (response.verdict === "rolled_back") {
@@ -379,9 +414,14 @@ export abstract class BaseTransaction implements Transaction, Owner {
     return undefined;
   }
 
-  /** Rolls back each branch that the coordinator cannot commit, and leaves the others to the agent. */
+  /** Rolls back each branch that the coordinator cannot commit, and leaves the others to it. */
   protected async rollBackBranches(): Promise<void> {
     await Promise.all([...this.#branches.values()].map((branch) => branch.rollBack()));
+
+    // A cancel may need the locks of those branches, or of another cancel.
+    for (const branch of this.tries) {
+      await branch.rollBack();
+    }
   }
 
   /** Sends a request that begins new work. Throws if the coordinator is unavailable. */
@@ -428,7 +468,7 @@ export abstract class BaseTransaction implements Transaction, Owner {
     } catch (error) {
       // An unknown outcome must replace the report of a timer that has fired meanwhile.
       if (error instanceof VowError) {
-        this.#failure = this.fail(error);
+        this.replaceFailure(error);
       }
       throw error;
     }

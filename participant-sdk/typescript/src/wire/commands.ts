@@ -5,10 +5,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { errors } from "../catalog.js";
 import { outside } from "../context.js";
 import { describe } from "../errors.js";
-import { Deadline } from "../time.js";
+import { Deadline, ignore } from "../time.js";
 import { CALL_TIMEOUT_MS, type Coordinator, PAUSE_MS } from "./coordinator.js";
 import { formatXid, MAX_SEQUENCE, truncate } from "./names.js";
-import type { Body, Command, Response } from "./response.js";
+import type { Body, Command, Report, Response } from "./response.js";
 import { Request } from "./transport.js";
 
 const POLL_WAIT_MS = 1000;
@@ -18,23 +18,27 @@ const IDLE_MS = 10_000;
 /** The time from the start of a successful poll for which the session counts as alive. The next one ends 2 s after it. */
 const FRESH_MS = 2500;
 
+/** A report may have an output of 64 KiB, and a request has at most 1 MiB. */
+const MAX_BATCH_BYTES = 512 << 10;
+
 /** The receiver of a session's commands. */
 export interface Executor {
   /** Whether any work depends on the session. */
   readonly isBusy: boolean;
   /** Whether any work needs its commands, and so cannot do without it. */
   readonly needsCommands: boolean;
+  /** The resources, steps and sagas that it serves. Without them, it gets only the commands for its own enlistments. */
+  readonly announcement?: object;
 
-  /** Throws if the command has to be repeated. */
-  execute(command: Command): Promise<void>;
+  /** Returns the report, unless there is none. An exception is reported as a failure. */
+  execute(command: Command): Promise<Report | undefined>;
   /** Learns that no further command will arrive. */
   onEnded(): void;
 }
 
 /**
- * A session with the coordinator, which polls for commands until it is lost or idle. It announces no resource, so it gets
- * only the commands for its own enlistments. It also issues xids, and its expiry tells the leader that this process has
- * died. Its polls do not keep the process alive.
+ * A session with the coordinator, which polls for commands until it is lost, idle or closed. It also issues xids, and its
+ * expiry tells the leader that this process has died. Its polls do not keep the process alive.
  */
 export class CommandSession {
   /** The ID, once the session is open. */
@@ -42,6 +46,9 @@ export class CommandSession {
   readonly #coordinator: Coordinator;
   readonly #executor: Executor;
   #idleUntil = Deadline.after(IDLE_MS);
+  #isClosed = false;
+  /** The reports that wait for the request which is in flight, if there is one. */
+  #reports: object[] | undefined;
 
   /** The response to the opening, with the epoch of the latest poll. */
   #opened: Body = {};
@@ -70,6 +77,32 @@ export class CommandSession {
     this.#idleUntil = Deadline.after(IDLE_MS);
   }
 
+  /** Ends the session. The leader passes its commands to other processes. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await outside(() => this.id.then((id) => this.#close(id, /* isAwaited */ true), ignore));
+  }
+
+  get cluster(): number {
+    return this.#opened.cluster_id ?? 0;
+  }
+
+  /** Reports that arise during a request travel together. A lost one needs no retry, because its command is repeated. */
+  async report({ xid, preparation, action }: Command, result: Report): Promise<void> {
+    const report = { xid, preparation, action, ...result, error: result.error && truncate(result.error, 1000) };
+    if (this.#reports) {
+      this.#reports.push(report);
+      return;
+    }
+
+    const queue: object[] = (this.#reports = [report]);
+    while (queue.length > 0) {
+      const request = new Request(`/v1/sessions/${this.#opened.session}/reports`, { reports: takeBatch(queue) });
+      await this.#coordinator.send(request, Deadline.after(CALL_TIMEOUT_MS), () => true);
+    }
+    this.#reports = undefined;
+  }
+
   /** Returns the ID if the leader has just confirmed the session, and supports late votes. It never waits. */
   get freshId(): string | undefined {
     const isFresh = this.#fresh && !this.#fresh.until.hasPassed && Date.now() < this.#fresh.untilWallMs;
@@ -90,24 +123,33 @@ export class CommandSession {
   }
 
   async #open(): Promise<string> {
+    const { announcement } = this.#executor;
+    const subject = announcement ? "the actions, steps and sagas of this process" : "a shared call";
+
     let response: Response | undefined;
-    if (!this.#executor.needsCommands) {
+    if (announcement) {
+      const request = new Request("/v1/sessions", { process: processName(), is_stateless: true, ...announcement });
+      response = await this.#observe(this.#coordinator.sendOnce(request.inBackground()));
+    } else if (!this.#executor.needsCommands) {
       const request = new Request("/v1/sessions", { process: processName(), is_optional: true }).inBackground();
       response = await this.#observe(this.#coordinator.sendUnlessFailing(request));
     }
 
     // A shared branch may have arrived meanwhile.
-    if (!response || (!response.body.session && this.#executor.needsCommands)) {
+    if (!response || (!announcement && !response.body.session && this.#executor.needsCommands)) {
       const request = new Request("/v1/sessions", { process: processName() });
       response = await this.#observe(this.#coordinator.sendFirst(request));
     }
 
     const { session, supports_stateless_sharing: supportsSharing } = response.body;
     if (response.verdict === "no_response") {
-      throw errors.noCoordinator("a shared call", response.describe());
+      throw errors.noCoordinator(subject, response.describe());
+    }
+    if (response.body.message?.includes("is_stateless")) {
+      throw errors.badOptions(`the coordinator is too old for ${subject}`, "upgrade its nodes to 0.3.0");
     }
     if (!session) {
-      throw response.toError("a shared call");
+      throw response.toError(subject);
     }
     if (!supportsSharing) {
       await this.#close(session);
@@ -119,7 +161,7 @@ export class CommandSession {
   }
 
   async #poll(id: string): Promise<void> {
-    while (this.#executor.isBusy || !this.#idleUntil.hasPassed) {
+    while (!this.#isClosed && (this.#executor.isBusy || !this.#idleUntil.hasPassed)) {
       const request = new Request(`/v1/sessions/${id}/poll`, { wait_ms: POLL_WAIT_MS }, POLL_WAIT_MS).inBackground();
       this.#currentPoll = request;
 
@@ -130,12 +172,14 @@ export class CommandSession {
       } else if (response.verdict === "no_response" || response.isRejection) {
         break;
       }
-      response.body.commands?.forEach((command) => void this.#execute(id, command));
+      response.body.commands?.forEach((command) => void this.#execute(command));
     }
 
     this.#fresh = undefined;
     this.#executor.onEnded();
-    await this.#close(id);
+    if (!this.#isClosed) {
+      await this.#close(id);
+    }
   }
 
   /** Takes the leader's clock and epoch from the response to a request that has just been sent. */
@@ -153,22 +197,30 @@ export class CommandSession {
     return response;
   }
 
-  /** A lost report needs no retry, because the leader repeats its command. */
-  async #execute(id: string, command: Command): Promise<void> {
-    const result = await this.#executor.execute(command).then(
-      () => ({ completed: true }),
-      (error: unknown) => ({ completed: false, error: truncate(describe(error), 1000) }),
-    );
-
-    const { xid, preparation, action } = command;
-    const request = new Request(`/v1/sessions/${id}/reports`, { reports: [{ xid, preparation, action, ...result }] });
-    await this.#coordinator.send(request, Deadline.after(CALL_TIMEOUT_MS), () => true);
+  async #execute(command: Command): Promise<void> {
+    const result = await this.#executor.execute(command).catch(failure);
+    if (result) {
+      await this.report(command, result);
+    }
   }
 
-  async #close(id: string): Promise<void> {
-    const request = Request.toDelete(`/v1/sessions/${id}`).inBackground();
-    await this.#coordinator.send(request, Deadline.after(0), () => true);
+  async #close(id: string, isAwaited = false): Promise<void> {
+    const request = Request.toDelete(`/v1/sessions/${id}`);
+    await this.#coordinator.send(isAwaited ? request : request.inBackground(), Deadline.after(0), () => true);
   }
+}
+
+/** Returns the report of a command that has failed with this error. */
+export function failure(error: unknown): Report {
+  return { completed: false, error: describe(error) || "the callback has failed" };
+}
+
+function takeBatch(queue: object[]): object[] {
+  let count = 0;
+  for (let bytes = 0; bytes < MAX_BATCH_BYTES && count < queue.length; count++) {
+    bytes += Buffer.byteLength(JSON.stringify(queue[count]));
+  }
+  return queue.splice(0, count);
 }
 
 /** Returns the name under which the cluster shows this process. */

@@ -77,16 +77,11 @@ export class Coordinator {
 
   /** Sends a request that the caller can do without. It makes no attempt during an outage. */
   async sendUnlessFailing(request: Request): Promise<Response> {
-    return this.#outage?.lastResult ?? this.#sendOnce(request);
-  }
-
-  #probe(request: Request): Promise<Response> {
-    this.#isProbing = true;
-    return this.#sendOnce(request).finally(() => (this.#isProbing = false));
+    return this.#outage?.lastResult ?? this.sendOnce(request);
   }
 
   /** Tries each route once, and starts no attempt after one call timeout. */
-  async #sendOnce(request: Request): Promise<Response> {
+  async sendOnce(request: Request): Promise<Response> {
     const until = Deadline.after(CALL_TIMEOUT_MS);
     for (let attempts = 1; ; attempts++) {
       const response = await this.#attempt(request);
@@ -96,9 +91,15 @@ export class Coordinator {
     }
   }
 
+  #probe(request: Request): Promise<Response> {
+    this.#isProbing = true;
+    return this.sendOnce(request).finally(() => (this.#isProbing = false));
+  }
+
   async #attempt(request: Request): Promise<Response> {
     const route = this.#nextRoute;
     const start = performance.now();
+    request.sentAt = Deadline.after(0);
     const response = await this.#exchange(route, request);
 
     if (response.verdict !== "no_response") {

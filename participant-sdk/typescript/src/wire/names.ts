@@ -89,6 +89,16 @@ export function newPreparation(path: string, resource: string): Preparation {
   return { branch: branchName(path, resource), nonce: randomInt(1, NONCE_LIMIT) };
 }
 
+/** `index` counts the tries of a path on all resources. */
+export function newTryPreparation(path: string, resource: string, index: number): Preparation {
+  return { branch: `-${sha256(`${path}.${resource}.${index}`).slice(0, 9)}`, nonce: randomInt(1, NONCE_LIMIT) };
+}
+
+/** Returns the least xid of a cluster. */
+export function firstXid(cluster: number): string {
+  return formatXid({ cluster, term: 0, beginMs: 0, timeoutS: 0, epoch: 0, session: "0", sequence: 0 });
+}
+
 /** Returns whether the branch is a TCC try, whose writes are visible until it is cancelled. */
 export function isTcc({ branch }: Preparation): boolean {
   return branch.startsWith("-");

@@ -43,6 +43,14 @@ export interface Body {
   wrong_database?: string;
   wrong_role?: string;
   is_provisional?: boolean;
+  resolutions?: { action?: string; message?: string }[];
+  outcome?: string;
+  output?: unknown;
+  lease?: number;
+  revoked?: number[];
+  token?: number;
+  holder?: { process?: string };
+  cycle?: string[];
   /** The HTTP status of a rejection. */
   status?: number;
 }
@@ -53,6 +61,21 @@ export interface Command {
   xid: string;
   resource: string;
   preparation: Preparation;
+  /** `output` is present in a compensation if the step is known to have completed. */
+  step?: { input?: unknown; output?: unknown; may_refuse?: boolean; compensable?: boolean; manual?: boolean };
+  /** `steps` is the number of recorded steps. */
+  run?: { saga: string; name: string; input?: unknown; steps?: number };
+}
+
+/** The result of a command. */
+export interface Report {
+  completed: boolean;
+  error?: string;
+  /** True if another process should get the command. */
+  reassign?: boolean;
+  /** True if the saga step has not taken effect, and never will. */
+  refused?: boolean;
+  output?: unknown;
 }
 
 const REJECTED = "the coordinator rejected '{}': {}";

@@ -4,6 +4,7 @@ import https from "node:https";
 import { createSecureContext } from "node:tls";
 
 import { errors } from "../catalog.js";
+import { Deadline } from "../time.js";
 import { outside } from "../context.js";
 
 const HTTP_PORT = 7480;
@@ -37,6 +38,8 @@ export class Request {
   attemptsInDoubt = 0;
   /** True once an attempt has had no response. */
   hasFailed = false;
+  /** The start of the latest attempt. */
+  sentAt = Deadline.after(0);
   keepsProcessAlive = true;
   method: "GET" | "POST" | "DELETE";
   readonly body: string | undefined;

@@ -82,7 +82,6 @@ final class Branches {
   /** Notes work that may write or lock. */
   void onWrite(Branch branch) {
     if (!branch.hasWritten()) {
-      transaction.check(branch::requireWritable);
       branch.onWrite();
       transaction.onFirstWrite(branch);
     }

@@ -141,7 +141,7 @@ final class InitiatedTransaction extends Transaction {
     }
 
     // Work on one database must not depend on the coordinator. Without an xid, it just cannot get a second party.
-    if (vow.usesXaForLocal && database.mayDetachBranches()) {
+    if (vow.usesXaForLocal) {
       String own = xidFromSession();
       String issued = own != null ? own : vow.coordinator.sendUnlessFailing(beginRequest()).text("xid");
       xid = issued.isEmpty() ? null : issued;

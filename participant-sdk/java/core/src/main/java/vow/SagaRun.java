@@ -59,8 +59,6 @@ public final class SagaRun {
   }
 
   private static final Duration STEP_WAIT = Duration.ofSeconds(1);
-  /** The output with which a test ends a wait, as if its timeout had passed. */
-  private static final JsonNode SKIPPED_WAIT = Json.object().put("vow_timed_out", true);
   /** The run whose function the thread is executing, except while it computes a recorded value. */
   private static final ThreadLocal<SagaRun> CURRENT = new ThreadLocal<>();
 
@@ -148,7 +146,7 @@ public final class SagaRun {
     JsonNode body = awaitSignal(signal, Json.object().put("timeout", format(timeout)).set("default", late));
 
     // Two trees of one number may have different classes.
-    if (body.equals(SKIPPED_WAIT) || body.toString().equals(late.toString())) {
+    if (body.equals(Command.SKIPPED_WAIT) || body.toString().equals(late.toString())) {
       return fallback;
     }
     receivedSignals.add(signal);

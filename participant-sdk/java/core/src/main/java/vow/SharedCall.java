@@ -105,7 +105,7 @@ final class SharedCall {
 
   private void addToTable(XaBranch branch) {
     // The caller would learn only that a vote was refused, and not why.
-    branch.requireWritable();
+    branch.requirePreparable();
     branch.requireRegistered();
 
     // A later call must never take the branch for one that has only read.

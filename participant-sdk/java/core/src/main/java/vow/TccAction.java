@@ -152,6 +152,11 @@ public final class TccAction<P> {
     }
   }
 
+  /** {@return the resource on which the callbacks run} */
+  public Resource resource() {
+    return vow.resource(database.name());
+  }
+
   /** Runs the confirm or the cancel, with the payload of a row. */
   void finish(boolean isCommit, byte[] payload) throws Exception {
     Callback<P> callback = isCommit ? onConfirm : onCancel;

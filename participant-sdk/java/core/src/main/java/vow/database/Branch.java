@@ -125,9 +125,6 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   /** Throws unless this branch can be a part of a two-phase commit. */
   public void requireTwoPhase() {}
 
-  /** Throws if this branch can only read. */
-  public void requireWritable() {}
-
   /** Returns whether another attempt at the transaction may avoid this error of the application's statement. */
   public abstract boolean isTransient(SQLException error);
 

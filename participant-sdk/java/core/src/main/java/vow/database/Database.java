@@ -101,12 +101,7 @@ public final class Database {
 
   /** Returns whether a branch that may be prepared needs its xid before its first statement. */
   public boolean needsXidToBegin() throws SQLException {
-    return isEnlisted && product() == Product.MYSQL;
-  }
-
-  /** Returns false if the server is known to keep a prepared branch with its connection. Requires {@link #product}. */
-  public boolean mayDetachBranches() {
-    return !isMariadb;
+    return isEnlisted && product() == Product.MYSQL && !isMariadb;
   }
 
   /** Takes a connection for a new branch, which has not begun yet. Throws the pool's exception. */
@@ -145,6 +140,9 @@ public final class Database {
   VowException localOnly() {
     if (!isEnlisted) {
       return Errors.DATA_SOURCE_NOT_ENLISTED.with(name, name);
+    }
+    if (isMariadb) {
+      return Errors.LOCAL_ONLY.with(name, "this SDK cannot prepare a branch on MariaDB", "write in a TCC action");
     }
     if (product == Product.OTHER) {
       return Errors.LOCAL_ONLY.with(name, "this SDK supports only PostgreSQL, MySQL and MariaDB", "use one of those");

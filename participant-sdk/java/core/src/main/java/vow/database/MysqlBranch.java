@@ -9,7 +9,7 @@ import vow.internal.Errors;
 
 /**
  * A branch on MySQL or MariaDB. Without an xid, it is the local transaction of a callback. A prepared branch of MariaDB
- * stays with its connection, so a transaction can only read there, and has to write in TCC actions.
+ * stays with its connection, so a branch there must either only read, or be the only one.
  */
 final class MysqlBranch extends XaBranch {
   private static final int CONNECTION_LOST = 2013;
@@ -58,8 +58,11 @@ final class MysqlBranch extends XaBranch {
   }
 
   @Override
-  boolean canPrepare() {
-    return xid == null || detachesBranches();
+  public void requirePreparable() {
+    if (!isXa()) {
+      throw Errors.LOCAL_ONLY.with(database.name(), "its server does not detach a prepared branch from its session",
+          "write in a TCC action, or use MySQL 8.0.29 or later, with xa_detach_on_prepare");
+    }
   }
 
   @Override
@@ -133,12 +136,15 @@ final class MysqlBranch extends XaBranch {
   /** The server does not say whether a transaction has written, but a read can do so only through these objects. */
   @Override
   String hiddenEffectsQuery() {
+    String throughRoles = detachesBranches()
+        ? "routine_name FROM information_schema.role_routine_grants "
+            + "UNION ALL SELECT '' FROM DUAL WHERE @@mandatory_roles <> ''"
+        : "'' FROM DUAL WHERE CURRENT_ROLE() <> 'NONE'";
     return """
         SELECT routine_name FROM information_schema.routines WHERE routine_type = 'FUNCTION' AND routine_schema <> 'sys'
-        UNION ALL SELECT routine_name FROM information_schema.role_routine_grants
-        UNION ALL SELECT '' FROM DUAL WHERE @@mandatory_roles <> ''
+        UNION ALL SELECT %s
         UNION ALL SELECT table_name FROM information_schema.views WHERE table_schema <> 'sys' LIMIT 1000000
-        """;
+        """.formatted(throughRoles);
   }
 
   @Override
@@ -194,8 +200,6 @@ final class MysqlBranch extends XaBranch {
     }
     if (isXa()) {
       execute("XA START " + xaId());
-    } else if (!canPrepare()) {
-      execute("START TRANSACTION READ ONLY");
     }
   }
 

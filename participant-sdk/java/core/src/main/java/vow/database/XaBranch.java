@@ -47,9 +47,6 @@ public abstract sealed class XaBranch extends Branch implements Voter permits My
     if (!super.hasOnlyRead()) {
       return false;
     }
-    if (!canPrepare()) { // The server would have rejected a write.
-      return true;
-    }
 
     List<String> suspects = new ArrayList<>();
     runOrDiscard(() -> suspects.addAll(queryAll(hiddenEffectsQuery())), this::checkError);
@@ -78,6 +75,9 @@ public abstract sealed class XaBranch extends Branch implements Voter permits My
     }, this::savepointError);
   }
 
+  /** Throws if the server cannot pass a prepared branch to an agent. */
+  public void requirePreparable() {}
+
   /** Throws if no agent has created Vow's tables. */
   public final void requireRegistered() {
     if (session.tableId() == 0) {
@@ -88,7 +88,7 @@ public abstract sealed class XaBranch extends Branch implements Voter permits My
   /** Writes the marker, prepares the branch, and releases the connection. After a failure, it must not vote. */
   public final void prepare(String transactionId, boolean hasMessagesWithoutXid) {
     xid = transactionId;
-    requireWritable();
+    requirePreparable();
     if (checkFailure != null) {
       runOrDiscard(this::checkInBranch, this::checkError);
     }
@@ -137,19 +137,6 @@ public abstract sealed class XaBranch extends Branch implements Voter permits My
         other.setAutoCommit(hadAutoCommit);
       }
     });
-  }
-
-  /** Returns false if the branch has an xid, but its server cannot pass a prepared branch to an agent. */
-  boolean canPrepare() {
-    return true;
-  }
-
-  @Override
-  public final void requireWritable() {
-    if (!canPrepare()) {
-      throw Errors.LOCAL_ONLY.with(database.name(), "its server does not detach a prepared branch from its session",
-          "write in a TCC action, or use MySQL 8.0.29 or later, with xa_detach_on_prepare");
-    }
   }
 
   abstract void sendPrepare(boolean hasMessagesWithoutXid) throws SQLException;

@@ -10,6 +10,9 @@ import vow.VowException;
  * @param task the member {@code step} or {@code run}, or a missing node
  */
 public record Command(String action, String xid, String branch, long nonce, String resource, JsonNode task) {
+  /** The output with which a test ends the wait of a saga, as if its timeout had passed. */
+  public static final JsonNode SKIPPED_WAIT = Json.object().put("vow_timed_out", true);
+
   private static final int MAX_ERROR_BYTES = 500;
 
   static Command of(JsonNode fields) {

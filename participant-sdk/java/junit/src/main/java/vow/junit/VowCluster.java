@@ -1,5 +1,7 @@
 package vow.junit;
 
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.IOException;
 import java.net.HttpURLConnection;
 import java.net.InetAddress;
@@ -21,6 +23,14 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
+import vow.internal.Command;
+import vow.internal.Coordinator;
+import vow.internal.Deadline;
+import vow.internal.Endpoint;
+import vow.internal.Json;
+import vow.internal.Request;
+import vow.internal.Response;
+import vow.internal.Response.Verdict;
 
 /**
  * A private coordinator with an agent, which runs the program {@code vow} from PATH or from VOW_BINARY.
@@ -35,6 +45,7 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  */
 public final class VowCluster implements BeforeAllCallback {
   private static final Duration START_TIMEOUT = Duration.ofSeconds(60);
+  private static final Duration WAIT_TIMEOUT = Duration.ofSeconds(30);
   private static final Map<List<String>, String> ENDPOINTS_BY_FLAGS = new HashMap<>();
 
   private final Map<String, Supplier<String>> databases = new LinkedHashMap<>();
@@ -86,9 +97,59 @@ public final class VowCluster implements BeforeAllCallback {
     }
   }
 
+  /**
+   * Waits until a saga as code sleeps, or waits for a signal with a timeout, and ends that step as if its time had passed.
+   *
+   * <pre>{@code
+   * String sagaId = vow.sagas().start(Saga.named("reminder"));
+   * String skipped = new VowCluster().skipWait(sagaId);
+   * }</pre>
+   *
+   * @return the name of the step
+   */
+  public String skipWait(String sagaId) throws InterruptedException {
+    var coordinator = new Coordinator(Endpoint.parseList(endpoints()), null, null, WAIT_TIMEOUT);
+    String path = "/v1/sagas/" + sagaId;
+    try {
+      JsonNode step = awaitTimer(coordinator, path);
+      ObjectNode action = Json.object()
+          .put("action", "skip")
+          .put("step", step.path("name").asText())
+          .put("operator_name", "test")
+          .put("reason", "skipWait()")
+          .set("output", step.path("kind").asText().equals("sleep") ? null : Command.SKIPPED_WAIT);
+
+      Response response = coordinator.sendFirst(Request.post(path + "/actions", action));
+      if (response.verdict() != Verdict.UNDECIDED) {
+        throw new AssertionError("cannot skip the wait: " + response.describe());
+      }
+      return step.path("name").asText();
+    } finally {
+      coordinator.closeIdleConnections();
+    }
+  }
+
   @Override
   public void beforeAll(ExtensionContext context) {
     System.setProperty("vow.endpoints", endpoints());
+  }
+
+  /** Returns the saga's step whose timer is running. */
+  private static JsonNode awaitTimer(Coordinator coordinator, String path) throws InterruptedException {
+    Deadline until = Deadline.after(WAIT_TIMEOUT);
+    while (true) {
+      Response saga = coordinator.sendFirst(Request.get(path, Duration.ZERO));
+      for (JsonNode step : saga.body().path("steps")) {
+        if (step.path("due_ms").asLong() > 0) {
+          return step;
+        }
+      }
+
+      if (!saga.text("state").equals("running") || until.hasPassed()) {
+        throw new AssertionError("the saga has no timer to skip: " + saga.body());
+      }
+      Thread.sleep(20);
+    }
   }
 
   private String start(List<String> flags) {
