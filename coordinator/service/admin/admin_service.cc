@@ -56,21 +56,14 @@ Failure<Error> saga_not_found(const sagas::SagaId& saga) {
                 fmt::format("saga {} is not running: it has finished or never started", to_string(saga)));
 }
 
-// Returns the index of the step with this name, or the reason why there is none. A loop in a saga as code repeats a
-// name. Its steps execute in order and are compensated in reverse, so the last one that has not been reverted is meant.
+// Returns the index of the step with this name, or the reason why there is none.
 Result<std::size_t, std::string> find_named_step(const sagas::SagaId& id, const sagas::Saga& saga,
                                                  const std::string& step) {
   const auto& steps = saga.definition().steps;
-  std::optional<std::size_t> found;
-  for (std::size_t index = 0; index < steps.size(); ++index) {
-    const sagas::StepState state = saga.steps()[index].state;
-    const bool has_no_effect = state == sagas::StepState::compensated ||
-                               (state == sagas::StepState::waiting && saga.state() != sagas::State::running);
-    if (steps[index].name == step && (!found || !has_no_effect)) found = index;
-  }
-
-  if (!found) return Failure{fmt::format("saga {} has no step {}", to_string(id), quoted(step))};
-  return *found;
+  const auto it = std::find_if(steps.begin(), steps.end(),
+                               [&](const sagas::Step& candidate) { return candidate.name == step; });
+  if (it == steps.end()) return Failure{fmt::format("saga {} has no step {}", to_string(id), quoted(step))};
+  return static_cast<std::size_t>(it - steps.begin());
 }
 
 // Returns the index of the saga's only rejected step, or the number of its steps if none was rejected.
