@@ -26,7 +26,7 @@ run_client_suites() { # ARGUMENT...
 # Returns whether a test in `selected_tests` matches, so that a filtered run builds only the programs that it needs.
 selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
 selects_sdk() { selects "^(mixed|messages)\.|^conformance\.[a-z_.]+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
-selects_stateless() { selects "^conformance\.([a-z_.]+\.\w+$1|equivalence\.programs_test\.AllLanguages)\."; } # NAME_IN_SDKS_PY
+selects_stateless() { selects "^conformance\.([a-z_.]+\.\w+$1|(equivalence|stateless)\.\w+\.AllLanguages)\."; } # NAME_IN_SDKS_PY
 selects_java_program() { selects_stateless Java || selects_upstream Pgjdbc; }
 selects_typescript() { selects '^typescript_sdk\.' || selects_stateless Typescript || selects_guide Typescript; }
 selects_guide() { selects "^guide\.examples_test\.$1\."; } # LANGUAGE

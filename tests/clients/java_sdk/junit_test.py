@@ -27,6 +27,8 @@ class JavaSdk(unittest.TestCase):
             server.query(database, "CREATE TABLE item (name varchar(40) PRIMARY KEY, quantity int NOT NULL)")
             if server_type is Postgres:
                 server.query(database, f"GRANT TRIGGER ON item TO {SERVICE}")
+            else:  # for the schema of Spring Batch
+                server.query(database, f"GRANT REFERENCES ON {database}.* TO '{SERVICE}'")
             environment[f"{database.upper()}_DATABASE"] = server.url(database, SERVICE)
 
         # The phase `test` leaves the archives alone, which the conformance program may be reading.
@@ -49,6 +51,10 @@ class JavaSdk(unittest.TestCase):
     @nightly
     def test_stacks_with_spring_boot_3_on_postgres(self):
         self.run_tests(Postgres, module="stacks")
+
+    @nightly
+    def test_stacks_with_spring_boot_3_on_mysql(self):
+        self.run_tests(Mysql, module="stacks")
 
     @nightly
     def test_stacks_with_spring_boot_4_on_mysql(self):

@@ -75,6 +75,7 @@ final class Branches {
     if (isRead) {
       branch.onRead(text.sql().toString());
     } else {
+      transaction.requireWritable();
       onWrite(branch);
     }
   }

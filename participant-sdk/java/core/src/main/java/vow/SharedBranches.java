@@ -100,8 +100,8 @@ final class SharedBranches implements Session.Listener {
   }
 
   /**
-   * Returns the session, and keeps it open until {@link #releaseSession}. If there is none, it returns null, and begins to
-   * open one for later work.
+   * Returns the session, and keeps it open until {@link #releaseSession}. If there is none, it returns null, and begins
+   * to open one for later work.
    */
   Session useOptionalSession() {
     Session current = session;

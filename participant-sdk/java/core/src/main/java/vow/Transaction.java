@@ -18,6 +18,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import vow.database.Branch;
 import vow.database.Database;
 import vow.internal.Deadline;
@@ -78,6 +79,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   private volatile boolean isLocal;
   private volatile boolean isVisible;
   private boolean expectsListener;
+  private Supplier<VowException> writeRejection; // null unless the transaction may only read
   private Future<?> timer;
   private Session session; // null unless this transaction keeps the optional session open
 
@@ -98,6 +100,7 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   public String xid() {
     return guarded(() -> {
       requireActive("the xid");
+      requireWritable();
       requireTwoPhase();
       return requireXid();
     });
@@ -146,6 +149,15 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
    */
   public void expectListener() {
     expectsListener = true;
+  }
+
+  /**
+   * Makes each write, lock or call fail with an error from this source.
+   *
+   * @hidden
+   */
+  public void rejectWrites(Supplier<VowException> rejection) {
+    writeRejection = rejection;
   }
 
   /** Prevents the commit. */
@@ -419,6 +431,12 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
   final void requireActive(String subject) {
     if (state != State.ACTIVE) {
       throw Errors.TRANSACTION_FINISHED.with(subject);
+    }
+  }
+
+  final void requireWritable() {
+    if (writeRejection != null) {
+      throw fail(writeRejection.get());
     }
   }
 

@@ -163,8 +163,8 @@ public final class VowBuilder {
   }
 
   /**
-   * Set this to false in a process that is frozen between requests. It then shares no branch, prepares before it responds,
-   * and opens no session. The default is true.
+   * Set this to false in a process that is frozen between requests. It then shares no branch, prepares before it
+   * responds, and opens no session. The default is true.
    */
   public VowBuilder share(boolean value) {
     share = value;

@@ -62,8 +62,8 @@ public final class BarrierRows {
   }
 
   /**
-   * Inserts the row. Returns false if it exists, or if its deadline has passed. The database's clock decides that, because
-   * it also measures the retention: a late try must not follow the deletion of the row that blocks it.
+   * Inserts the row. Returns false if it exists, or if its deadline has passed. The database's clock decides that,
+   * because it also measures the retention: a late try must not follow the deletion of the row that blocks it.
    */
   public boolean add(Key key, State state, byte[] payload) throws SQLException {
     String now = database.now();

@@ -231,7 +231,7 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
 
   /** Returns the warnings of the statements. */
   final SQLWarning execute(String sql) throws SQLException {
-    try (Statement statement = connection.createStatement()) {
+    try (Statement statement = unfiltered(connection).createStatement()) {
       statement.setEscapeProcessing(false);
       if (database.isPostgres()) {
         statement.execute(sql);
@@ -247,7 +247,7 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   /** Returns the first row, which is empty if there is none. */
   final List<String> queryRow(String sql) throws SQLException {
     List<String> values = new ArrayList<>();
-    try (Statement statement = connection.createStatement(); ResultSet rows = statement.executeQuery(sql)) {
+    try (Statement statement = unfiltered(connection).createStatement(); ResultSet rows = statement.executeQuery(sql)) {
       int columns = rows.next() ? rows.getMetaData().getColumnCount() : 0;
       for (int column = 1; column <= columns; column++) {
         values.add(rows.getString(column));
@@ -259,12 +259,21 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
   /** Returns the first column of all rows. */
   final List<String> queryAll(String sql) throws SQLException {
     List<String> values = new ArrayList<>();
-    try (Statement statement = connection.createStatement(); ResultSet rows = statement.executeQuery(sql)) {
+    try (Statement statement = unfiltered(connection).createStatement(); ResultSet rows = statement.executeQuery(sql)) {
       while (rows.next()) {
         values.add(rows.getString(1));
       }
     }
     return values;
+  }
+
+  /**
+   * Returns the connection for the SDK's own statements, which Druid's filter {@code wall} would reject. Other pools must
+   * see them, because they reset a connection only after they have seen it used.
+   */
+  static Connection unfiltered(Connection connection) throws SQLException {
+    boolean isDruid = connection.getClass().getName().startsWith("com.alibaba.druid.");
+    return isDruid ? connection.unwrap(Connection.class) : connection;
   }
 
   /** An error without an SQLSTATE comes from a pool that has closed the connection. */
@@ -286,7 +295,11 @@ public abstract sealed class Branch permits JdbcBranch, XaBranch {
 
   private void discard() {
     abort();
-    ignoringErrors(() -> execute("select 1")); // A pool evicts a connection only after it has seen an error.
+    ignoringErrors(() -> { // A pool evicts a connection only after it has seen an error.
+      try (Statement statement = connection.createStatement()) {
+        statement.execute("select 1");
+      }
+    });
 
     try {
       if (!isDisconnected()) {

@@ -129,7 +129,7 @@ public final class Tables {
   }
 
   PreparedStatement prepare(String sql, Object... values) throws SQLException {
-    PreparedStatement statement = branch.connection.prepareStatement(sql);
+    PreparedStatement statement = Branch.unfiltered(branch.connection).prepareStatement(sql);
     for (int index = 0; index < values.length; index++) {
       if (values[index] == null) {
         statement.setNull(index + 1, database.isPostgres() ? Types.OTHER : Types.VARBINARY);

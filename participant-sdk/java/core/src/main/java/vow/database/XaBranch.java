@@ -130,7 +130,8 @@ public abstract sealed class XaBranch extends Branch implements Voter permits My
 
     mayRollBackPrepared = false;
     ignoringErrors(() -> {
-      try (Connection other = database.pool().getConnection(); Statement statement = other.createStatement()) {
+      try (Connection other = database.pool().getConnection();
+          Statement statement = unfiltered(other).createStatement()) {
         boolean hadAutoCommit = other.getAutoCommit();
         other.setAutoCommit(true);
         ignoringErrors(() -> statement.executeUpdate(rollbackPreparedStatement()));

@@ -14,7 +14,9 @@ import vow.internal.Response.Verdict;
 public final class Session {
   private static final Duration POLL_WAIT = Duration.ofSeconds(1);
   private static final Duration EXPIRY = Duration.ofSeconds(10);
-  /** The time from the start of a successful poll for which the session counts as alive. The next one ends 2 s after it. */
+  /**
+   * The time from the start of a successful poll for which the session counts as alive. The next one ends 2 s after it.
+   */
   private static final Duration FRESH_TIME = Duration.ofMillis(2500);
 
   /**

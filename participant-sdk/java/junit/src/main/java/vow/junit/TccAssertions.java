@@ -24,8 +24,8 @@ public final class TccAssertions {
   private TccAssertions() {}
 
   /**
-   * Runs the try of an action, rolls its transaction back, and compares the tables. It fails unless the try has changed one
-   * of them, and the cancel has restored all. The default is every table of the resource's schema.
+   * Runs the try of an action, rolls its transaction back, and compares the tables. It fails unless the try has changed
+   * one of them, and the cancel has restored all. The default is every table of the resource's schema.
    *
    * <pre>{@code
    * TccAction<Integer> reserve = vow.action("stock", "reserve", Integer.class)

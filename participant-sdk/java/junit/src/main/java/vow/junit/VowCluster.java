@@ -98,7 +98,8 @@ public final class VowCluster implements BeforeAllCallback {
   }
 
   /**
-   * Waits until a saga as code sleeps, or waits for a signal with a timeout, and ends that step as if its time had passed.
+   * Waits until a saga as code sleeps, or waits for a signal with a timeout, and ends that step as if its time had
+   * passed.
    *
    * <pre>{@code
    * String sagaId = vow.sagas().start(Saga.named("reminder"));

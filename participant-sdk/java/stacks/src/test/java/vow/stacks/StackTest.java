@@ -1,5 +1,6 @@
 package vow.stacks;
 
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import java.net.URI;
@@ -17,6 +18,7 @@ import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.support.TransactionTemplate;
+import vow.Vow;
 import vow.junit.VowCluster;
 
 /** The base of the tests that start an application of their own. tests/clients/java_sdk provides the databases. */
@@ -25,7 +27,11 @@ abstract class StackTest {
   static final URI STOCK = variable("STOCK_DATABASE");
   static final boolean IS_POSTGRES = ORDERS.getScheme().equals("postgresql");
 
-  @RegisterExtension static VowCluster cluster = new VowCluster().database("orders", ORDERS.toString());
+  @RegisterExtension
+  static VowCluster cluster = new VowCluster().database("orders", ORDERS.toString()).database("stock", STOCK.toString());
+
+  /** The failure of an application. */
+  static final class Declined extends RuntimeException {}
 
   @EnableAutoConfiguration
   static class Application {}
@@ -65,6 +71,14 @@ abstract class StackTest {
   static void locally(ApplicationContext context, Runnable work) {
     new TransactionTemplate(context.getBean(PlatformTransactionManager.class))
         .executeWithoutResult(status -> work.run());
+  }
+
+  /** Runs the work in a transaction that then fails. */
+  static void rollBack(ApplicationContext context, Runnable work) {
+    assertThatThrownBy(() -> context.getBean(Vow.class).run("declined", () -> {
+      work.run();
+      throw new Declined();
+    })).isInstanceOf(Declined.class);
   }
 
   static void eventually(Runnable assertion) {

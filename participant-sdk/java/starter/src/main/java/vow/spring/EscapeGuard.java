@@ -7,15 +7,18 @@ import static org.springframework.transaction.TransactionDefinition.PROPAGATION_
 import java.lang.invoke.MethodType;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.net.URI;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.core.annotation.AnnotationUtils;
 import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
 import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.util.ReflectionUtils;
 import vow.Transaction;
+import vow.Vow;
 import vow.Work;
 import vow.internal.Errors;
 
@@ -27,6 +30,7 @@ import vow.internal.Errors;
  */
 public final class EscapeGuard implements BeanPostProcessor {
   private static final StackWalker STACK = StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE);
+  private static final String KOTLIN_CONTINUATION = "kotlin.coroutines.Continuation";
   private static final int UNREACHABLE_BY_PROXY = Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL;
   private static final Set<Integer> JOINING = Set.of(PROPAGATION_REQUIRED, PROPAGATION_SUPPORTS, PROPAGATION_MANDATORY);
 
@@ -52,6 +56,24 @@ public final class EscapeGuard implements BeanPostProcessor {
         throw Errors.SELF_INVOCATION.with(frame.getClassName() + "." + frame.getMethodName());
       });
     }
+  }
+
+  /**
+   * {@return the transaction that a call to this address belongs to, or null} A task's calls to participants join the
+   * transaction that has submitted it, because calls, unlike connections, do not belong to a thread.
+   */
+  public Transaction transactionOfCall(Vow vow, URI uri) {
+    Transaction own = vow.current().orElse(null);
+    if (own != null || !vow.isParticipant(uri)) {
+      return own;
+    }
+
+    Scope current = scope.get();
+    if (current != null && current.origin() != null) {
+      return current.origin();
+    }
+    check("the service " + uri.getHost());
+    return null;
   }
 
   @Override
@@ -96,6 +118,12 @@ public final class EscapeGuard implements BeanPostProcessor {
     if ((method.getModifiers() & UNREACHABLE_BY_PROXY) != 0) {
       throw Errors.BAD_OPTIONS.with(
           "@VowTransactional has no effect on " + method, "make the method public, and neither static nor final");
+    }
+
+    // A coroutine continues on another thread, after the method has returned.
+    if (Stream.of(method.getParameterTypes()).anyMatch(type -> type.getName().equals(KOTLIN_CONTINUATION))) {
+      throw Errors.BAD_OPTIONS.with("@VowTransactional cannot cover the suspending function " + method,
+          "remove `suspend`, and call the function in withContext(Dispatchers.IO)");
     }
 
     // That advice runs inside Vow's, so it would leave the transaction.

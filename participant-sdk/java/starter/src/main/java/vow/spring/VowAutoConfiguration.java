@@ -93,7 +93,8 @@ public class VowAutoConfiguration {
 
     // No bean may see the client before it uses the manager.
     Vow vow = builder.build();
-    manager = new VowTransactionManager(vow, guard, beans.getBeanProvider(PersistenceExceptionTranslator.class));
+    manager =
+        new VowTransactionManager(vow, properties, guard, beans.getBeanProvider(PersistenceExceptionTranslator.class));
     vow.integrate(manager);
     vow.stop(); // A callback may need beans that do not exist yet.
     return vow;

@@ -14,8 +14,8 @@ import vow.internal.Errors;
  * The properties with the prefix {@code vow}.
  *
  * @param enabled Whether to configure Vow.
- * @param resources Resource name of each DataSource bean that takes part in transactions, by bean name. An agent must
- *     serve the database under that name.
+ * @param resources Resource name of each DataSource bean that takes part in transactions, by bean name. A target
+ *     of dynamic-datasource or ShardingSphere counts as a bean. An agent must serve the database under that name.
  * @param exempt Names of DataSource beans whose statements may commit separately from a transaction.
  * @param schemas Schema of Vow's tables, by resource name, where the connection's search path lacks it.
  * @param hosts Services that take part in transactions, each as HOST, HOST:PORT or *.DOMAIN.
@@ -36,6 +36,8 @@ import vow.internal.Errors;
  * @param outcomeTimeout Time after its deadline for which the outcome of a transaction is queried.
  * @param leaseTtl Time after which a process that has stopped responding loses its named locks.
  * @param xaForLocal Whether a plain @Transactional on MySQL begins with XA START, so that it can use a second database.
+ * @param rejectRequiresNew Whether a write with REQUIRES_NEW fails inside a distributed transaction, unless its
+ *     annotation has the label "vow.independent".
  * @param endpoints HTTP addresses of the coordinator's nodes. The default is 127.0.0.1.
  * @param token Bearer token for the coordinator. It enables TLS.
  * @param caFile PEM file of the nodes' certificate authorities. It enables TLS.
@@ -67,6 +69,7 @@ public record VowProperties(
     @DefaultValue("30s") @DurationUnit(ChronoUnit.SECONDS) Duration outcomeTimeout,
     @DefaultValue("10s") @DurationUnit(ChronoUnit.SECONDS) Duration leaseTtl,
     boolean xaForLocal,
+    boolean rejectRequiresNew,
     List<String> endpoints,
     String token,
     String caFile,

@@ -4,8 +4,9 @@ import org.springframework.core.task.TaskDecorator;
 import vow.Vow;
 
 /**
- * Makes a task fail if a transaction has submitted it and it uses a database or a service, because that work would
- * commit alone. The executors that the application has as beans get it automatically.
+ * Connects a task to the transaction that has submitted it. Its calls to services join that transaction. Its use of a
+ * database fails, because that work would commit alone. The executors that the application has as beans get it
+ * automatically.
  *
  * <pre>{@code
  * @Bean

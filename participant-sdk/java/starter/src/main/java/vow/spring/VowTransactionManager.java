@@ -7,9 +7,11 @@ import jakarta.transaction.SystemException;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.WeakHashMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
@@ -21,6 +23,7 @@ import org.springframework.transaction.SavepointManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionStatus;
 import org.springframework.transaction.TransactionSystemException;
+import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.transaction.jta.JtaAfterCompletionSynchronization;
 import org.springframework.transaction.jta.JtaTransactionObject;
 import org.springframework.transaction.support.AbstractPlatformTransactionManager;
@@ -49,13 +52,20 @@ import vow.internal.Errors;
  */
 public final class VowTransactionManager extends AbstractPlatformTransactionManager
     implements ResourceTransactionManager, Framework {
+  /** The label of a {@code @Transactional} whose writes are meant to survive the rollback of a suspended transaction. */
+  public static final String INDEPENDENT = "vow.independent";
+
   private final transient Vow vow;
+  private final boolean rejectsRequiresNew;
   private final transient EscapeGuard guard;
   private final transient ObjectProvider<PersistenceExceptionTranslator> translators;
   private final transient List<Consumer<Transaction>> beginListeners = new CopyOnWriteArrayList<>();
 
   /** For each joined request, the running method that would have had a transaction of its own without Vow. */
   private final transient Map<Transaction, TransactionStatus> outermostMethods = new ConcurrentHashMap<>();
+
+  /** The local transactions that must not write, each with the distributed one that it has suspended. */
+  private final transient Map<Transaction, Transaction> restricted = Collections.synchronizedMap(new WeakHashMap<>());
 
   /** The scope of a transaction that the client has created, or of none. */
   private record Scope(Transaction transaction) implements TransactionDefinition {
@@ -70,8 +80,10 @@ public final class VowTransactionManager extends AbstractPlatformTransactionMana
     }
   }
 
-  VowTransactionManager(Vow vow, EscapeGuard guard, ObjectProvider<PersistenceExceptionTranslator> translators) {
+  VowTransactionManager(Vow vow, VowProperties properties, EscapeGuard guard,
+      ObjectProvider<PersistenceExceptionTranslator> translators) {
     this.vow = vow;
+    this.rejectsRequiresNew = properties.rejectRequiresNew();
     this.guard = guard;
     this.translators = translators;
     setNestedTransactionAllowed(true);
@@ -136,6 +148,7 @@ public final class VowTransactionManager extends AbstractPlatformTransactionMana
         vow.jta().begin(scope.transaction());
       } else {
         beginLocal(definition);
+        restrictWrites(((TransactionWithSavepoints) object).suspended, definition);
       }
     } catch (NotSupportedException error) {
       throw new IllegalTransactionStateException(error.getMessage(), error);
@@ -144,6 +157,7 @@ public final class VowTransactionManager extends AbstractPlatformTransactionMana
 
   @Override
   protected Object doSuspend(Object object) {
+    ((TransactionWithSavepoints) object).suspended = vow.current().orElse(null);
     return vow.jta().suspend();
   }
 
@@ -246,6 +260,24 @@ public final class VowTransactionManager extends AbstractPlatformTransactionMana
         .withReadOnly(definition.isReadOnly()));
   }
 
+  /**
+   * Seata's AT mode reverts the writes of a REQUIRES_NEW method too, so code that was written for it may rely on that.
+   */
+  private void restrictWrites(Transaction suspended, TransactionDefinition definition) {
+    Transaction distributed = suspended == null || !suspended.isLocal() ? suspended : restricted.get(suspended);
+    boolean isDeclared = definition instanceof TransactionAttribute method && method.getLabels().contains(INDEPENDENT);
+    if (!rejectsRequiresNew || distributed == null || isDeclared) {
+      return;
+    }
+
+    Transaction inner = vow.current().orElseThrow();
+    restricted.put(inner, distributed);
+    String name = inner.name();
+    inner.rejectWrites(() -> distributed.fail(Errors.BAD_OPTIONS.with(
+        "cannot write in '" + name + "': REQUIRES_NEW would survive the rollback of '" + distributed.name() + "'",
+        "remove the propagation; if the write is independent, add label = \"" + INDEPENDENT + "\" to @Transactional")));
+  }
+
   /** The work may have begun a transaction of its own, without ending it. */
   private void rollBackStray(Transaction expected) {
     Transaction stray = vow.current().orElse(null);
@@ -301,6 +333,8 @@ public final class VowTransactionManager extends AbstractPlatformTransactionMana
   }
 
   private final class TransactionWithSavepoints extends JtaTransactionObject implements SavepointManager {
+    Transaction suspended; // null unless this transaction has taken the place of another
+
     TransactionWithSavepoints() {
       super(vow.jta());
     }

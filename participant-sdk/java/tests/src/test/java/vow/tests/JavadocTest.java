@@ -42,6 +42,7 @@ class JavadocTest {
       import vow.*;
       import vow.junit.*;
       import vow.spring.*;
+      import vow.spring.rpc.VowGrpc;
       import vow.spring.web.*;
 
       abstract class Context {
@@ -55,6 +56,7 @@ class JavadocTest {
         HttpClient httpClient;
         Exchange exchange;
         VowInterceptor vowInterceptor;
+        VowGrpc vowGrpc;
         VowFeignCapability vowFeignCapability;
         String messageId, sagaId;
 

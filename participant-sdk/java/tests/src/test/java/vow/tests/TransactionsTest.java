@@ -182,6 +182,21 @@ class TransactionsTest extends ShopTest {
     });
   }
 
+  @Test
+  void callOfAnAsyncTaskJoins() throws Exception {
+    Work.Action<Exception> callFromTask = () -> {
+      var done = new CompletableFuture<Throwable>();
+      methods.later(() -> done.complete(catchThrowable(() -> call(() -> insertStock("call")))));
+      assertThat(done.get(20, SECONDS)).isNull();
+    };
+
+    rollBack(callFromTask);
+    assertThat(committedStock()).isEmpty();
+
+    methods.distributed(callFromTask);
+    assertThat(committedStock()).containsExactly("call");
+  }
+
   @ParameterizedTest
   @EnumSource
   void asyncWorkFailsInsteadOfCommittingAlone(Role role) {
@@ -191,7 +206,6 @@ class TransactionsTest extends ShopTest {
       methods.later(() -> {
         catchThrowable(() -> insert("statement"));
         catchThrowable(() -> items.save(new Item("repository")));
-        catchThrowable(() -> call(() -> insert("call")));
         done.complete(null);
       });
       done.get(20, SECONDS);

@@ -34,6 +34,7 @@ record EntityManagerFactories(ConfigurableListableBeanFactory beans, DataSources
     }
 
     if (dataSources.isManaged(factory.getDataSource())) {
+      dataSources.rejectOrm(factory.getDataSource());
       factory.setJtaDataSource(factory.getDataSource());
       factory.getJpaPropertyMap().put(PLATFORM, new Platform(beans.getBean(Vow.class).jta()));
       beans.getBean(VowTransactionManager.class).onBegin(transaction -> join(factory.getObject(), transaction));

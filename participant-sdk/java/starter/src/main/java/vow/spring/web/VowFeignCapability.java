@@ -79,9 +79,8 @@ public final class VowFeignCapability implements Capability {
           return method.getName().equals("equals") ? proxy == arguments[0] : plain.invoke(proxy, method, arguments);
         }
 
-        Transaction transaction = currentTransaction();
+        Transaction transaction = transactionOf(uriOf(target));
         if (transaction == null) {
-          interceptor.begin(null, uriOf(target));
           return plain.invoke(proxy, method, arguments);
         }
 
@@ -106,7 +105,8 @@ public final class VowFeignCapability implements Capability {
   @Override
   public Client enrich(Client client) {
     return (request, options) -> {
-      Call call = interceptor.begin(currentTransaction(), URI.create(request.url()));
+      URI uri = URI.create(request.url());
+      Call call = VowInterceptor.begin(transactionOf(uri), uri);
       if (call == null) {
         return client.execute(request, options);
       }
@@ -166,9 +166,8 @@ public final class VowFeignCapability implements Capability {
           .invokeWithArguments(arguments);
     }
 
-    Transaction transaction = currentTransaction();
+    Transaction transaction = transactionOf(uriOf(target));
     if (transaction == null) {
-      interceptor.begin(null, uriOf(target));
       return forward(client, method, arguments);
     }
 
@@ -195,8 +194,9 @@ public final class VowFeignCapability implements Capability {
     }
   }
 
-  private Transaction currentTransaction() {
-    return vow.current().orElse(invocations.get() == null ? null : invocations.get().transaction);
+  private Transaction transactionOf(URI uri) {
+    Invocation outer = invocations.get();
+    return vow.current().isEmpty() && outer != null ? outer.transaction : interceptor.transactionOf(uri);
   }
 
   private Object within(Invocation invocation, Body body) throws Throwable {

@@ -41,7 +41,7 @@ public final class VowInterceptor implements ClientHttpRequestInterceptor {
   @Override
   public ClientHttpResponse intercept(HttpRequest request, byte[] body, ClientHttpRequestExecution execution)
       throws IOException {
-    Call call = begin(vow.current().orElse(null), request.getURI());
+    Call call = begin(transactionOf(request.getURI()), request.getURI());
     if (call == null) {
       return execution.execute(request, body);
     }
@@ -62,16 +62,14 @@ public final class VowInterceptor implements ClientHttpRequestInterceptor {
     }
   }
 
-  /** Returns the call, or null for a request outside the transaction, which may be null too. */
-  Call begin(Transaction transaction, URI uri) {
-    if (transaction != null) {
-      return transaction.call(uri);
-    }
+  /** Returns the transaction of a request from this thread, or null. */
+  Transaction transactionOf(URI uri) {
+    return guard.transactionOfCall(vow, uri);
+  }
 
-    if (vow.isParticipant(uri)) {
-      guard.check("the service " + uri.getHost());
-    }
-    return null;
+  /** Returns the call, or null for a request outside the transaction, which may be null too. */
+  static Call begin(Transaction transaction, URI uri) {
+    return transaction == null ? null : transaction.call(uri);
   }
 
   void addTo(RestClient.Builder builder) {

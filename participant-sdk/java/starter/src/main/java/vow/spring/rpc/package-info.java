@@ -1,0 +1,2 @@
+/** Transactions over gRPC and Dubbo. */
+package vow.spring.rpc;

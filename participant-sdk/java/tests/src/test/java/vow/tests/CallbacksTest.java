@@ -1,0 +1,165 @@
+package vow.tests;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
+import static vow.junit.TccAssertions.assertCancelRevertsTry;
+
+import java.math.BigDecimal;
+import java.net.URI;
+import java.time.Duration;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
+import org.junit.jupiter.api.Test;
+import org.springframework.http.ResponseEntity;
+import org.springframework.test.annotation.DirtiesContext;
+import vow.NamedLock;
+import vow.RefusedException;
+import vow.Saga;
+import vow.SagaStep;
+import vow.Sagas;
+import vow.Savepoint;
+import vow.TccAction;
+
+/** TCC, sagas as code and named locks, with the application's own repositories. The conformance runner has the faults. */
+@DirtiesContext // The callbacks keep a session open, which other tests must not find.
+class CallbacksTest extends ShopTest {
+  private static final Duration WAIT = Duration.ofSeconds(30);
+
+  record Line(String item, BigDecimal price) {}
+
+  /** Each test registers its own callbacks in the shared application. */
+  private final String name = UUID.randomUUID().toString();
+
+  @Test
+  void cancelUsesJpaAndThePayloadThatTheTryHasReturned() throws Exception {
+    var cancelled = new AtomicReference<Line>();
+    TccAction<Line> reserve = vow.action("orders", name, Line.class)
+        .onTryReturning(line -> new Line(items.save(new Item(line.item() + "-1")).name, line.price()))
+        .onCancel(line -> {
+          items.deleteById(line.item());
+          cancelled.set(line);
+        })
+        .register();
+
+    assertCancelRevertsTry(vow, reserve, new Line("lamp", new BigDecimal("100.00")));
+    assertThat(cancelled).hasValue(new Line("lamp-1", new BigDecimal("100.00")));
+
+    methods.distributed(() -> reserve.call(new Line("desk", BigDecimal.ONE)));
+    assertThat(committed()).containsExactly("desk-1");
+  }
+
+  @Test
+  void assertionFindsACancelThatDoesNotRevert() {
+    TccAction<String> careless =
+        vow.action("orders", name, String.class).onTry(this::insert).onCancel(item -> {}).register();
+
+    assertThatThrownBy(() -> assertCancelRevertsTry(vow, careless, "lamp")).hasMessageContaining("has not restored");
+  }
+
+  @Test
+  void failedOrRevertedTryPreventsTheCommit() {
+    TccAction<String> reserve = reservation();
+
+    assertFails("VOW-5078", () -> {
+      reserve.call("lamp");
+      assertThatThrownBy(() -> reserve.call("sold out")).isInstanceOf(Declined.class);
+    });
+    assertFails("a savepoint cannot revert", () -> {
+      Savepoint savepoint = vow.current().orElseThrow().setSavepoint();
+      reserve.call("lamp");
+      savepoint.rollback();
+    });
+    assertThatThrownBy(() -> reserve.call("lamp")).hasMessageContaining("no transaction is active");
+  }
+
+  @Test
+  void expectedErrorOfAServiceCancelsItsTries() throws Exception {
+    TccAction<String> reserve = reservation();
+    URI soldOut = uri("/handlers/", () -> {
+      reserve.call("lamp");
+      swallow(() -> reserve.call("sold out"));
+      return ResponseEntity.status(409).build();
+    });
+
+    methods.distributed(() -> {
+      vow.current().orElseThrow().expecting(List.of(409), () -> assertThatThrownBy(() -> post(soldOut)));
+      insertStock("other");
+    });
+
+    assertThat(committed()).isEmpty();
+    assertThat(committedStock()).containsExactly("other");
+  }
+
+  @Test
+  void sagaIsCompensatedAfterItsSkippedWaits() throws Exception {
+    SagaStep<String, Line> book = vow.step("orders", name, String.class, Line.class)
+        .onExecute(item -> new Line(items.save(new Item(item)).name, BigDecimal.TEN))
+        .onCompensate((item, line) -> items.deleteById(line.item()))
+        .register();
+    Saga holiday = vow.saga(name, Integer.class, (saga, nights) -> {
+      for (int night = 0; night < nights; night++) {
+        saga.step("room", book, "night" + night);
+        saga.sleep("pause", Duration.ofHours(1));
+      }
+      if (!saga.waitFor("approval", Boolean.class, Duration.ofHours(1), false)) {
+        throw new RefusedException("not approved");
+      }
+      return nights;
+    });
+
+    String id = vow.sagas().start(holiday.withInput(2));
+    assertThat(List.of(cluster.skipWait(id), cluster.skipWait(id))).containsExactly("pause", "pause-3");
+    assertThat(committed()).containsExactly("night0", "night1");
+    assertThat(cluster.skipWait(id)).isEqualTo("approval");
+
+    assertThat(vow.sagas().waitFor(id, WAIT).reason()).contains("not approved");
+    assertThat(committed()).isEmpty();
+  }
+
+  @Test
+  void functionReadsOnlyInARecordedValue() {
+    var error = new CompletableFuture<Throwable>();
+    Saga counting = vow.saga(name, Boolean.class, (saga, isCareless) -> {
+      if (isCareless) {
+        error.complete(catchThrowable(() -> insert("replayed")));
+      }
+      return saga.record("count", Long.class, items::count);
+    });
+
+    assertThat(vow.sagas().waitFor(vow.sagas().start(counting.withInput(false)), WAIT).resultAs(Long.class)).isZero();
+
+    String careless = vow.sagas().start(counting.withInput(true).withTimeout(Duration.ofSeconds(2)));
+    assertThat(vow.sagas().waitFor(careless, WAIT).state()).isEqualTo(Sagas.State.COMPENSATED);
+    assertThat(error.join()).hasMessageContaining("runs repeatedly");
+    assertThat(committed()).isEmpty();
+  }
+
+  @Test
+  void lockExcludesOthersAndIsNotReentrant() {
+    try (NamedLock lock = vow.locks().acquire(name, WAIT)) {
+      assertThat(CompletableFuture.supplyAsync(() -> vow.locks().tryAcquire(name)).join()).isEmpty();
+      assertThatThrownBy(() -> vow.locks().acquire(name, WAIT)).hasMessageContaining("VOW-5042");
+    }
+
+    assertFails("released before its transaction committed", () -> {
+      try (NamedLock lock = vow.locks().acquireShared(name, WAIT)) {
+        insert("unprotected");
+      }
+    });
+  }
+
+  private TccAction<String> reservation() {
+    return vow.action("orders", name, String.class)
+        .onTry(item -> {
+          insert(item);
+          if (item.equals("sold out")) {
+            throw new Declined();
+          }
+        })
+        .onCancel(items::deleteById)
+        .register();
+  }
+}
