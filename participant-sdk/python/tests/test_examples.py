@@ -14,12 +14,12 @@ PRELUDE = """
 import json, os, secrets
 from typing import Any
 
-import httpx
+import grpc, httpx
 from sqlalchemy import Engine, create_engine
 from sqlalchemy.orm import Session
 
 import vow.asgi, vow.django, vow.httpx, vow.mysql, vow.postgres, vow.requests, vow.sqlalchemy, vow.sqlite
-import vow.testing, vow.wsgi
+import vow.grpc, vow.testing, vow.wsgi
 
 client: vow.Client
 saga: vow.Saga

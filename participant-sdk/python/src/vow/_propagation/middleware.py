@@ -117,7 +117,7 @@ class Exchange:
     """One request, which joins its caller's transaction or begins one."""
 
     def __init__(self, service: Service, request: Request, route: Route | None, native: Mapping[str, Any]) -> None:
-        """`native` is the ASGI scope or the WSGI environ."""
+        """`native` is the ASGI scope or the WSGI environ. It is empty for a request that cannot be forwarded."""
         route = route or service.default
         self._service = service
         self._request = request
@@ -153,10 +153,10 @@ class Exchange:
             raise fail("untrusted_caller", self._name)
 
         headers = self._request.headers
-        is_shared = headers.get("vow-calls") == "shared"
-        instance = Arrival.of(self._native).instance(self._service.instance_url) if is_shared else Instance("", "")
+        has_url = headers.get("vow-calls") == "shared" and bool(self._native)
+        instance = Arrival.of(self._native).instance(self._service.instance_url) if has_url else Instance("", "")
         self._incoming = parse_request(self._name, headers, self._share, instance)
-        if is_shared and "vow-forwarded" not in headers:
+        if has_url and "vow-forwarded" not in headers:
             self._other_holders = self._find_other_holders(self._incoming)
 
     def _find_other_holders(self, incoming: Incoming) -> list[tuple[Resource[Any], str]]:
