@@ -2,7 +2,7 @@ export { configure, type Settings, type Span, type Tracer } from "./client.js";
 export type { Isolation } from "./database/statements.js";
 export { type Outcome, OutcomeUnknownError, VowError } from "./errors.js";
 export { type CallInit, type FetchOptions, wrapFetch } from "./integrations/fetch.js";
-export { type EnlistOptions, exemptPool } from "./integrations/pools.js";
+export { type EnlistOptions, exemptPool } from "./drivers/pools.js";
 export { acquireLock, fence, type Lock, type LockOptions, tryLock, withLock } from "./locks/locks.js";
 export { type Message, once, publish } from "./messages.js";
 export { type SagaOptions, type SagaStatus, type SignalResult, signalSaga, startSaga, waitForSaga } from "./sagas.js";

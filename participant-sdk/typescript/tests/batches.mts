@@ -4,11 +4,13 @@ import { describe, test, type TestContext } from "node:test";
 
 import { ApolloClient, gql, HttpLink, InMemoryCache } from "@apollo/client";
 import { BatchHttpLink } from "@apollo/client/link/batch-http";
+import { ApolloServer } from "@apollo/server";
+import { expressMiddleware } from "@as-integrations/express5";
 import { createTRPCClient, httpBatchLink, httpLink } from "@trpc/client";
 import { initTRPC } from "@trpc/server";
 import { createExpressMiddleware } from "@trpc/server/adapters/express";
 import express from "express";
-import { buildSchema, graphql } from "graphql";
+import { createSchema, createYoga } from "graphql-yoga";
 import { transaction } from "vow-sdk";
 import { transactionLink as apolloLink } from "vow-sdk/apollo";
 import { middleware } from "vow-sdk/express";
@@ -40,22 +42,28 @@ function newApolloClient(uri: string, queryDeduplication: boolean): ApolloClient
   return new ApolloClient({ link, cache: new InMemoryCache(), queryDeduplication });
 }
 
-const apollo: Library = async (context, app) => {
-  const schema = buildSchema("type Query { count: Int } type Mutation { reserve(name: String!): Boolean }");
-  const rootValue = { reserve: ({ name }: { name: string }) => reserve(name) };
-  const execute = ({ query, variables }: { query: string; variables: Record<string, unknown> }) =>
-    graphql({ schema, rootValue, source: query, variableValues: variables });
+const typeDefs = "type Query { count: Int } type Mutation { reserve(name: String!): Boolean }";
+const resolvers = { Mutation: { reserve: (_parent: unknown, { name }: { name: string }) => reserve(name) } };
 
-  app.use(express.json(), async ({ body }, response) => {
-    response.json(await (Array.isArray(body) ? Promise.all(body.map(execute)) : execute(body)));
-  });
-
-  const client = newApolloClient(await listen(context, app), false);
+async function graphqlClient(context: TestContext, app: express.Express) {
+  const client = newApolloClient(`${await listen(context, app)}/graphql`, false);
   const mutation = gql("mutation Reserve($name: String!) { reserve(name: $name) }");
-  return (name) => client.mutate({ mutation, variables: { name } });
+  return (name: string) => client.mutate({ mutation, variables: { name } });
+}
+
+const apollo: Library = async (context, app) => {
+  const server = new ApolloServer({ typeDefs, resolvers, allowBatchedHttpRequests: true });
+  await server.start();
+  context.after(() => server.stop());
+  return graphqlClient(context, app.use("/graphql", express.json(), expressMiddleware(server)));
 };
 
-for (const [name, start] of Object.entries({ trpc, apollo })) {
+const yoga: Library = (context, app) => {
+  const server = createYoga({ schema: createSchema({ typeDefs, resolvers }), batching: true, logging: false });
+  return graphqlClient(context, app.use(server.graphqlEndpoint, server));
+};
+
+for (const [name, start] of Object.entries({ trpc, apollo, yoga })) {
   describe(`a batching client of ${name}`, () => {
     test("keeps each operation in its own transaction, and still batches the others", async (context) => {
       let plainRequests = 0;

@@ -85,7 +85,7 @@ export const databases = [orders, stock] as unknown as Database[];
 export const warnings: string[] = [];
 
 const urls = Object.fromEntries(databases.map(({ resource, url }) => [resource, url]));
-const cluster = await startCluster({ databases: urls });
+export const cluster = await startCluster({ databases: urls });
 configure({ onWarning: (message, cause) => warnings.push(`${message} ${String(cause ?? "")}`) });
 
 beforeEach(async () => {

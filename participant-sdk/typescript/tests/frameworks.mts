@@ -413,7 +413,7 @@ describe("the response in Express", () => {
       yield Buffer.from("b");
     }
     const url = await listen(context, app);
-    const work = () => call(url, { method: "POST", body: upload(), duplex: "half" }).then(fail);
+    const work = () => call(url, { method: "POST", body: upload(), duplex: "half" } as never).then(fail);
     await assert.rejects(transaction("test", work), Failure);
     assert.deepEqual(await stock.names(), []);
   });

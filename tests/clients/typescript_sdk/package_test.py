@@ -74,15 +74,16 @@ class TypescriptSdk(unittest.TestCase):
     @nightly
     def test_oldest_prisma(self):
         copy = self.sandbox.directory() / "typescript"
-        shutil.copytree(SOURCES, copy, ignore=shutil.ignore_patterns("node_modules", "build", "client"))
+        shutil.copytree(SOURCES, copy, ignore=shutil.ignore_patterns("node_modules", "build", "client", "mysql-client"))
         for name in ("vectors.json", "sql_corpus.json"):
             shutil.copy(SOURCES.parent / name, copy.parent)
-        packages = ("prisma", "@prisma/client", "@prisma/adapter-pg")
+        packages = ("prisma", "@prisma/client", "@prisma/adapter-pg", "@prisma/adapter-mariadb")
         self.npm(copy, "install", "--save-dev", *(f"{name}@{OLDEST_PRISMA}" for name in packages))
 
         # This version requires a URL in the schema, and would download a program that it does not need here.
-        schema = copy / "tests/prisma/schema.prisma"
-        schema.write_text(schema.read_text().replace('"postgresql"', '"postgresql"\n  url = env("POSTGRES_URL")'))
+        for name, provider, server in (("schema", '"postgresql"', "POSTGRES"), ("mysql", '"mysql"', "MYSQL")):
+            schema = copy / f"tests/prisma/{name}.prisma"
+            schema.write_text(schema.read_text().replace(provider, f'{provider}\n  url = env("{server}_URL")'))
         self.environment["PRISMA_SCHEMA_ENGINE_BINARY"] = shutil.which("false")
 
         self.start_databases(Postgres, Mysql)

@@ -1,12 +1,15 @@
 // The common part of the integrations with drivers.
 import type { EventEmitter } from "node:events";
-import type { Duplex } from "node:stream";
 
 import { errors } from "../catalog.js";
 import { rejectUnknownOptions } from "../client.js";
 import { outside, singleton } from "../context.js";
-import type { Database } from "../database/branch.js";
+import type { Connection, Database } from "../database/branch.js";
+import { MysqlBranch } from "../database/mysql.js";
+import { PostgresBranch } from "../database/postgres.js";
+import type { Dialect } from "../database/tokens.js";
 import { resources } from "../transaction/resources.js";
+import { Session } from "../transaction/session.js";
 import { type BaseTransaction, contextTransaction } from "../transaction/transaction.js";
 import { RESOURCE } from "../wire/names.js";
 
@@ -71,6 +74,30 @@ export function enlistedDatabase(pool: object): Database | undefined {
   return role === "exempt" ? undefined : role;
 }
 
+/** @internal Validates the arguments of an enlistment, and returns its database. */
+export function newDatabase(name: string, dialect: Dialect, options: EnlistOptions, connect: Database["connect"]) {
+  const database: Database = {
+    name,
+    prefix: tablePrefix(name, options),
+    dialect,
+    connect,
+    newBranch: (owner) => new (dialect === "postgres" ? PostgresBranch : MysqlBranch)(database, owner),
+  };
+  return database;
+}
+
+/** @internal Returns the object that a pool lends in a transaction, in the place of a connection. */
+export async function openSession(driver: Driver, transaction: BaseTransaction, database: Database, pool?: object) {
+  const connection = driver.newSession(await Session.open(transaction, database), pool);
+  sessionOwners.set(connection, transaction);
+  return connection;
+}
+
+/** @internal Notes the database of a connection, for the error about its use in a later transaction. */
+export function markEnlisted(connection: object, database: Database): void {
+  roles.set(connection, database);
+}
+
 /** @internal Validates the arguments of an enlistment. Returns the prefix of Vow's tables. */
 export function tablePrefix(name: string, options: EnlistOptions): string {
   rejectUnknownOptions(options, "schema responseTimeoutMs");
@@ -90,7 +117,11 @@ export function tablePrefix(name: string, options: EnlistOptions): string {
 }
 
 /** @internal Fails the socket unless the result arrives in time. The driver then reports a lost connection. */
-export function withResponseTimeout<T>(result: Promise<T>, socket: Duplex, timeoutMs: number | undefined): Promise<T> {
+export function withResponseTimeout<T>(
+  result: Promise<T>,
+  socket: { destroy(error: Error): unknown },
+  timeoutMs: number | undefined,
+): Promise<T> {
   if (timeoutMs === undefined) {
     return result;
   }
@@ -105,10 +136,22 @@ export function corePool(pool: EventEmitter): EventEmitter {
   return (pool as { pool?: EventEmitter }).pool ?? pool;
 }
 
-/** @internal The parts of the check for other pools and connections that depend on the driver. */
+/** @internal The ways to give a connection back to its pool. */
+export interface Loan {
+  release(): void;
+  /** Closes the connection, and makes the pool forget it. */
+  destroy(): void;
+}
+
+/** @internal The parts of an enlistment that depend on the driver. */
 export interface Driver {
   /** The name of its function that enlists a pool. */
   enlist: string;
+  /** Makes the connections of this copy of the driver fail in a transaction; see `guardDriver()`. */
+  guard(module: object): void;
+  newConnection(native: object, loan: Loan, database: Database, options: EnlistOptions): Connection;
+  /** `pool` is the driver's own pool, if there is one. */
+  newSession(session: Session, pool?: object): object;
   /** Reports the error of a call with these parameters as the driver would, and returns the call's result. */
   reject(error: Error, parameters: unknown[]): unknown;
 }

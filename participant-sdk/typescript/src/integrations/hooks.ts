@@ -1,6 +1,8 @@
 // The common part of the integrations that observe a library from the inside.
 import { errors } from "../catalog.js";
-import { singleton } from "../context.js";
+import { warn } from "../client.js";
+import { singleton, within } from "../context.js";
+import type { BaseTransaction } from "../transaction/transaction.js";
 
 type Method = (this: unknown, ...parameters: unknown[]) => unknown;
 
@@ -30,4 +32,19 @@ export function replaceMethod(
   members[name] = function (...parameters) {
     return replacement(() => original.apply(this, parameters), this, parameters);
   };
+}
+
+/** Calls one of the functions after the outcome. A library's subscriber may keep state until one of the two events. */
+export function notifyOfOutcome(
+  transaction: BaseTransaction,
+  onCommit: () => unknown,
+  onRollback: () => unknown,
+): void {
+  transaction.addCallback(onCommit);
+
+  void within(undefined, async () => {
+    if ((await transaction.outcome()) === "rolled_back") {
+      await onRollback();
+    }
+  }).catch((error: unknown) => warn(`a subscriber has failed after the rollback of '${transaction.name}'`, error));
 }

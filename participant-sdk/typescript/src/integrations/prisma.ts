@@ -1,10 +1,14 @@
 // Creates Prisma clients whose queries stay in their own transactions.
-import { PrismaPg } from "@prisma/adapter-pg";
+import type { PrismaPg } from "@prisma/adapter-pg";
 import type pg from "pg";
 
 import { errors } from "../catalog.js";
+import { outside } from "../context.js";
+import type { Database } from "../database/branch.js";
+import * as mariadb from "../drivers/mariadb.js";
+import { enlistedDatabase, type EnlistOptions, newDatabase } from "../drivers/pools.js";
+import { resources } from "../transaction/resources.js";
 import { contextTransaction } from "../transaction/transaction.js";
-import { enlistedDatabase } from "./pools.js";
 
 /** The SDK depends on a private member, so it accepts only the versions that it has been tested with. */
 const SUPPORTED_VERSION = /^(?:6\.19|7\.\d+)\./;
@@ -23,7 +27,7 @@ interface PrivateMembers {
 }
 
 /**
- * Returns a Prisma client that takes part in transactions.
+ * Returns a Prisma client for PostgreSQL that takes part in transactions.
  *
  * @example
  * ```ts
@@ -43,8 +47,59 @@ export function createPrisma<Client extends object>(
     throw errors.badOptions("the pool for Prisma is not enlisted", "pass it to enlistPostgres() first");
   }
 
-  const adapter = new PrismaPg(viewForPrisma(pool), adapterOptions);
-  const client = create(adapter);
+  // An application on MySQL lacks this package.
+  const { PrismaPg: Adapter } = require("@prisma/adapter-pg") as typeof import("@prisma/adapter-pg");
+  const adapter = new Adapter(viewForPrisma(pool), adapterOptions);
+  if ((adapter as unknown as { externalPool: unknown }).externalPool === null) {
+    throw errors.badOptions("Prisma's adapter does not use the enlisted pool", "install only one version of pg");
+  }
+  return adopt(create(adapter), adapter);
+}
+
+/**
+ * Returns a Prisma client for MySQL that takes part in transactions. An agent must serve its database under this name.
+ *
+ * @example
+ * ```ts
+ * import { PrismaMariaDb } from "@prisma/adapter-mariadb";
+ * import { createMysqlPrisma } from "vow-sdk/prisma";
+ *
+ * const adapter = new PrismaMariaDb(process.env.STOCK_URL!);
+ * const prisma = createMysqlPrisma("stock", adapter, (adapter) => new PrismaClient({ adapter }));
+ * ```
+ */
+export function createMysqlPrisma<Adapter extends { adapterName: string; connect(): unknown }, Client extends object>(
+  name: string,
+  adapter: Adapter,
+  create: (adapter: Adapter) => Client,
+  options: EnlistOptions = {},
+): Client {
+  if (adapter?.adapterName !== "@prisma/adapter-mariadb") {
+    throw errors.badOptions(`cannot enlist '${name}' with this adapter`, "pass a PrismaMariaDb");
+  }
+
+  // Prisma creates the pool at its first query, which a message or a saga may precede.
+  let pool: mariadb.Pool;
+  const database: Database = newDatabase(name, "mysql", options, async () => {
+    await (client as { $connect(): Promise<void> }).$connect();
+    return new mariadb.PoolConnection(await pool.getConnection(), database, options);
+  });
+
+  const connect = async () => {
+    const connected = (await outside(() => adapter.connect())) as { client: mariadb.Pool };
+    pool = connected.client;
+    connected.client = mariadb.redirect(pool, database);
+    return connected;
+  };
+  const enlisted = Object.assign(Object.create(adapter) as Adapter, { connect });
+  const client = adopt(create(enlisted), enlisted);
+
+  resources.set(name, database);
+  return client;
+}
+
+/** Checks the client, and keeps its queries in their transactions. */
+function adopt<Client extends object>(client: Client, adapter: object): Client {
   const {
     _clientVersion: version = "",
     _engine: engine,
@@ -58,11 +113,8 @@ export function createPrisma<Client extends object>(
   if (engine?.name !== "ClientEngine") {
     throw errors.badOptions("Prisma's Rust engine is not supported", 'set engineType = "client" in the generator');
   }
-  if (config?.adapter !== adapter || (adapter as unknown as { externalPool: unknown }).externalPool === null) {
-    throw errors.badOptions(
-      "the Prisma client does not use the enlisted pool",
-      "pass the given adapter to the client, and install only one version of pg",
-    );
+  if (config?.adapter !== adapter) {
+    throw errors.badOptions("the Prisma client does not use the enlisted pool", "pass the given adapter to the client");
   }
 
   isolateBatches(handler.dataloader);

@@ -117,8 +117,8 @@ export async function startCluster({ databases = {}, flags = [] }: ClusterOption
  * import { assertCancelRevertsTry } from "vow-sdk/testing";
  *
  * const reserve = defineAction("stock", "reserve", {
- *   try: (count: number) => stock.query("UPDATE item SET quantity = quantity - $1", [count]),
- *   cancel: (count) => stock.query("UPDATE item SET quantity = quantity + $1", [count]),
+ *   try: (count: number) => stock.query("UPDATE item SET quantity = quantity - ?", [count]),
+ *   cancel: (count) => stock.query("UPDATE item SET quantity = quantity + ?", [count]),
  * });
  *
  * await assertCancelRevertsTry(reserve, 2);
@@ -140,7 +140,9 @@ export async function assertCancelRevertsTry<Payload>(
   });
   await trying.catch((error: unknown) => (error === rollback ? undefined : Promise.reject(error)));
 
-  assert.deepEqual(await readRows(), before);
+  const after = await readRows();
+  const rows = `before: ${JSON.stringify(before)}\nafter:  ${JSON.stringify(after)}`;
+  assert.deepEqual(after, before, `the cancel has not restored the tables\n${rows}`);
 }
 
 /** Returns the sorted rows of each table. */

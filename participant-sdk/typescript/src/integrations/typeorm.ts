@@ -3,10 +3,8 @@ import type mysql from "mysql2";
 import type pg from "pg";
 
 import { errors } from "../catalog.js";
-import { warn } from "../client.js";
-import { within } from "../context.js";
-import { replaceMethod } from "./hooks.js";
-import { type EnlistOptions, sessionOwners, tablePrefix } from "./pools.js";
+import { type EnlistOptions, sessionOwners, tablePrefix } from "../drivers/pools.js";
+import { notifyOfOutcome, replaceMethod } from "./hooks.js";
 
 type EndEvent = "afterTransactionCommit" | "afterTransactionRollback";
 
@@ -88,15 +86,9 @@ function delayCommitEvents(): void {
 
     // The query runner still identifies the transaction, but it has been released by then, and its manager with it.
     const event = { dataSource, connection: dataSource, queryRunner, manager: dataSource.manager };
-    const notify = (name: EndEvent) => Promise.all(dataSource.subscribers.map(async (each) => each[name]?.(event)));
-    transaction.addCallback(() => notify("afterTransactionCommit"));
-
-    // A subscriber may keep state for each transaction until one of the two events.
-    void within(undefined, async () => {
-      if ((await transaction.outcome()) === "rolled_back") {
-        await notify("afterTransactionRollback");
-      }
-    }).catch((error: unknown) => warn(`a subscriber has failed after the rollback of '${transaction.name}'`, error));
+    const notify = (name: EndEvent) => () =>
+      Promise.all(dataSource.subscribers.map(async (each) => each[name]?.(event)));
+    notifyOfOutcome(transaction, notify("afterTransactionCommit"), notify("afterTransactionRollback"));
     return undefined;
   });
 }

@@ -39,8 +39,8 @@ export interface Action<Payload, Result = unknown> {
  * import { defineAction, transaction } from "vow-sdk";
  *
  * const reserve = defineAction("stock", "reserve", {
- *   try: (count: number) => stock.query("UPDATE item SET quantity = quantity - $1", [count]),
- *   cancel: (count) => stock.query("UPDATE item SET quantity = quantity + $1", [count]),
+ *   try: (count: number) => stock.query("UPDATE item SET quantity = quantity - ?", [count]),
+ *   cancel: (count) => stock.query("UPDATE item SET quantity = quantity + ?", [count]),
  * });
  *
  * await transaction("place-order", async () => {

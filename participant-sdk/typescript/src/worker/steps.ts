@@ -24,7 +24,7 @@ const REFUSAL = Symbol.for("vow-sdk.refusal");
  * ```ts
  * import { RefusedError } from "vow-sdk";
  *
- * const { rowCount } = await stock.query("UPDATE item SET quantity = quantity - 1 WHERE quantity > 0");
+ * const { rowCount } = await orders.query("UPDATE item SET quantity = quantity - 1 WHERE quantity > 0");
  * if (rowCount === 0) {
  *   throw new RefusedError("sold out");
  * }

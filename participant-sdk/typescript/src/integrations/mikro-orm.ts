@@ -1,0 +1,75 @@
+// Enlists MikroORM 6, which runs its statements through Knex.
+import { errors } from "../catalog.js";
+import type { EnlistOptions } from "../drivers/pools.js";
+import { contextTransaction } from "../transaction/transaction.js";
+import { notifyOfOutcome } from "./hooks.js";
+import { enlistKnex } from "./knex.js";
+
+const COMMITTED = "afterTransactionCommit";
+const ROLLED_BACK = "afterTransactionRollback";
+
+/** The sender of the events of one of MikroORM's transactions. */
+interface Broadcaster {
+  eventManager: { listeners: Record<string, unknown> };
+  dispatchEvent(event: string, context: unknown): Promise<void>;
+}
+
+/** The members of MikroORM's connection and driver that the SDK uses or replaces. */
+interface Connection {
+  getKnex?(): { client: unknown };
+  commit(context: unknown, broadcaster?: Broadcaster, ...rest: unknown[]): Promise<void>;
+}
+
+interface Driver {
+  getConnection(type?: string): Connection;
+}
+
+/**
+ * Makes an instance of MikroORM take part in transactions, and returns it. An agent must serve its database under this
+ * name. The event `afterTransactionCommit` of its subscribers then waits for the real commit.
+ *
+ * @example
+ * ```ts
+ * import { MikroORM } from "@mikro-orm/postgresql";
+ * import { enlistMikroOrm } from "vow-sdk/mikro-orm";
+ *
+ * const orm = enlistMikroOrm("orders", await MikroORM.init());
+ * ```
+ */
+export function enlistMikroOrm<Orm extends { em: { getDriver(): unknown } }>(
+  name: string,
+  orm: Orm,
+  options: EnlistOptions = {},
+): Orm {
+  const driver = orm.em.getDriver() as Driver;
+  const primary = driver.getConnection("write");
+  if (!primary.getKnex) {
+    throw errors.badOptions(
+      `cannot enlist '${name}': this version or driver of MikroORM does not use Knex`,
+      "use MikroORM 6 with PostgreSQL or MySQL",
+    );
+  }
+  enlistKnex(name, primary.getKnex(), options);
+
+  // A replica lacks the transaction's writes.
+  const getConnection = driver.getConnection.bind(driver);
+  driver.getConnection = (type) => (contextTransaction() ? primary : getConnection(type));
+
+  const commit = primary.commit.bind(primary);
+  primary.commit = (context, broadcaster, ...rest) => commit(context, broadcaster && delayed(broadcaster), ...rest);
+  return orm;
+}
+
+/** Returns a broadcaster that announces the outcome of Vow's transaction, instead of the release of a savepoint. */
+function delayed(broadcaster: Broadcaster): Broadcaster {
+  const transaction = contextTransaction();
+  if (!transaction || !broadcaster.eventManager.listeners[COMMITTED]) {
+    return broadcaster;
+  }
+
+  const dispatchEvent = async (event: string, context: unknown) => {
+    const notify = (name: string) => () => broadcaster.dispatchEvent(name, context);
+    return event === COMMITTED ? notifyOfOutcome(transaction, notify(COMMITTED), notify(ROLLED_BACK)) : notify(event)();
+  };
+  return Object.assign(Object.create(broadcaster) as Broadcaster, { dispatchEvent });
+}

@@ -1,0 +1,72 @@
+// TCC, sagas as code and named locks, with their test helpers. The conformance runner has the faults.
+import assert from "node:assert/strict";
+import { after, describe, test } from "node:test";
+
+import * as vow from "vow-sdk";
+import { assertCancelRevertsTry } from "vow-sdk/testing";
+
+import { cluster, databases, fail, ignore, rejectsWith } from "./fixture.mjs";
+
+const { transaction } = vow;
+const WAIT_MS = 30_000;
+
+for (const database of databases) {
+  describe(`callbacks on ${database.type}`, () => {
+    const { resource } = database;
+    const remove = (name: string) => database.query(`delete from item where name = '${name}'`);
+    const insert = (name: string) => database.insert(name).then(() => (name === "sold out" ? fail() : name));
+    after(vow.stopWorker);
+
+    test("the helper accepts only a cancel that reverts its try", async () => {
+      await assertCancelRevertsTry(vow.defineAction(resource, "reserve", { try: insert, cancel: remove }), "a");
+
+      const careless = vow.defineAction(resource, "careless", { try: insert, cancel: ignore });
+      await assert.rejects(assertCancelRevertsTry(careless, "a"), /has not restored/);
+    });
+
+    test("a failed try prevents the commit, and the earlier ones are cancelled before the error", async () => {
+      const reserve = vow.defineAction(resource, "book", { try: insert, cancel: remove });
+
+      await assert.rejects(
+        transaction("test", () => reserve("a").then(() => reserve("sold out").catch(ignore))),
+        /VOW-5078/,
+      );
+      assert.deepEqual(await database.names(), []);
+      assert.equal(await transaction("test", () => reserve("b")), "b");
+      assert.deepEqual(await database.names(), ["b"]);
+    });
+
+    test("a saga is compensated after its skipped waits", async () => {
+      const book = vow.defineStep(resource, "book", { execute: insert, compensate: (_name, booked) => remove(booked) });
+      const holiday = vow.defineSaga(`holiday-${resource}`, async (saga, room: string) => {
+        await saga.step("room", book, room);
+        await saga.sleep("pause", 3600_000);
+        if (!(await saga.waitFor("approval", { timeoutMs: 3600_000, fallback: false }))) {
+          throw new vow.RefusedError("not approved");
+        }
+      });
+
+      const id = await holiday.start("a");
+      assert.equal(await cluster.skipWait(id), "pause");
+      assert.deepEqual(await database.names(), ["a"]);
+      assert.equal(await cluster.skipWait(id), "approval");
+
+      assert.match(JSON.stringify(await holiday.waitFor(id, WAIT_MS)), /not approved/);
+      assert.deepEqual(await database.names(), []);
+    });
+
+    test("a fence rejects an earlier holder of the lock", async () => {
+      const write = (lock: Pick<vow.Lock, "name" | "token">, name: string) =>
+        transaction("test", () => vow.fence(resource, lock).then(() => database.insert(name)));
+
+      const earlier = await vow.withLock("report", {}, async ({ name, token }) => {
+        assert.equal(await vow.tryLock("report"), undefined);
+        return { name, token };
+      });
+      await vow.withLock("report", {}, (lock) => write(lock, "a"));
+
+      await rejectsWith(5043, /report/, write(earlier, "b"));
+      assert.deepEqual(await database.names(), ["a"]);
+    });
+  });
+}
