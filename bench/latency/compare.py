@@ -16,6 +16,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parents[1]), str(HERE.parents[1] / "tests/clients")]
 
+from bench.latency.network import start_network
 from bench.rounds import alternate, medians, ratio
 from conformance.fleet import Fleet
 from conformance.sdks import GO, JAVA, RELEASED_SDKS, TYPESCRIPT, previous
@@ -27,21 +28,6 @@ SDKS = {sdk.name.lower(): sdk for sdk in RELEASED_SDKS}
 SERVICE_COUNTS = (1, 2, 4, 8)
 THREADS = 16
 HOT_ACCOUNTS = 8
-
-
-def start_network(sandbox, round_trip_us):
-    """Returns the function that maps the port of a server to that of its proxy."""
-    process = sandbox.enter_context(subprocess.Popen([OUTPUT / "vow_bench_delay", str(round_trip_us)], text=True,
-                                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE))
-    # Programs start in parallel, and each response must reach the thread that has asked.
-    speaker = sandbox.enter_context(ThreadPoolExecutor(1))
-
-    @functools.cache
-    def add_proxy(port):
-        print(port, file=process.stdin, flush=True)
-        return int(process.stdout.readline())
-
-    return lambda port: speaker.submit(add_proxy, port).result()
 
 
 def send_requests(fleet, next_request, seconds):

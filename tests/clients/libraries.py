@@ -20,6 +20,7 @@ from typescript_sdk.package_test import OLDEST_PRISMA
 
 PAGE = ROOT / "docs/reference/supported-libraries.md"
 PYTHON_SDK = ROOT / "participant-sdk/python"
+JAVA_POMS = ("pom.xml", "tests/pom.xml", "stacks/pom.xml")
 GO_TESTS = ROOT / "participant-sdk/go/integration"
 
 DEBIAN_PACKAGES = {
@@ -119,9 +120,10 @@ def go_versions(module):
 
 def java_versions(name):
     """Returns the versions in the build of the Java SDK's tests, which pins them in properties or in a dependency."""
-    poms = "".join((ROOT / "participant-sdk/java" / path).read_text() for path in ("pom.xml", "tests/pom.xml"))
+    poms = "".join((ROOT / "participant-sdk/java" / path).read_text() for path in JAVA_POMS)
     key = name.removesuffix("-spring-boot-starter")
-    versions = re.findall(rf"(?:<{key}\.version>|<artifactId>{name}</artifactId>\s*<version>)(\d[^<]*)", poms)
+    artifact = rf"(?:{name}|\${{{name}\.starter}})"
+    versions = re.findall(rf"(?:<{key}\.version>|<artifactId>{artifact}</artifactId>\s*<version>)(\d[^<]*)", poms)
     if not versions:
         raise NotCovered("the tests of the Java SDK do not depend on it")
     return Versions(versions)
@@ -129,13 +131,15 @@ def java_versions(name):
 
 def node_versions(package):
     def locked(directory):
-        entry = json.loads((Path(directory) / "package-lock.json").read_text())["packages"].get(f"node_modules/{package}")
-        if not entry:
+        """An older version is installed under an alias, and then has the member `name`."""
+        entries = json.loads((Path(directory) / "package-lock.json").read_text())["packages"]
+        if f"node_modules/{package}" not in entries:
             raise NotCovered("the tests of the TypeScript SDK do not depend on it")
-        return entry["version"]
+        return [entry["version"] for path, entry in entries.items()
+                if entry.get("name", path.removeprefix("node_modules/")) == package]
 
     pinned, newest = locked(ROOT / "participant-sdk/typescript"), locked(os.environ["VOW_TYPESCRIPT_SDK"])
-    return Versions([pinned, newest, *([OLDEST_PRISMA] if package == "@prisma/client" else [])])
+    return Versions([*pinned, *newest, *([OLDEST_PRISMA] if package == "@prisma/client" else [])])
 
 
 def debian_versions(package):
@@ -195,7 +199,8 @@ def main():
     elif action == "go-modules":
         print(*(row.name for row in read_table() if row.language == "Go"), sep="\n")
     elif action == "node-packages":
-        print(*(row.name for row in read_table() if row.language == "Node.js"), sep="\n")
+        rows = [row for row in read_table() if row.language == "Node.js"]
+        print(*(row.name for row in rows if row.tested[-1].endswith("+")), sep="\n")
     else:
         errors = [f"{PAGE.relative_to(ROOT)}: {row.name}: {error}" for row in read_table() for error in verify_row(row)]
         sys.exit("\n".join(errors) or None)

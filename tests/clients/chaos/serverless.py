@@ -1,8 +1,13 @@
 """A program that runs only while it has a request, as on AWS Lambda."""
 import signal
 import threading
+from dataclasses import replace
 
 from conformance.program import Program
+from conformance.sdks import TYPESCRIPT
+
+# Only a process that keeps running can serve callbacks.
+SERVERLESS = replace(TYPESCRIPT, command=("env", "BANK_XA_ONLY=1", *TYPESCRIPT.command), has_callbacks=False)
 
 
 class ServerlessProgram(Program):

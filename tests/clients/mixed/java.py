@@ -34,15 +34,17 @@ class JavaDatabase(Database):
 class JavaProgram(Program):
     """One JVM. `settings` are further properties of its Seata client."""
 
-    def __init__(self, sandbox, cluster, database, settings=()):
+    def __init__(self, sandbox, cluster, database, settings=(), route=None):
         self._settings = raft_registry(cluster) | dict(settings)
-        super().__init__(sandbox, SEATA, cluster, database, is_proxied=False)
+        super().__init__(sandbox, SEATA, cluster, database, is_proxied=False, route=route)
         self.modes = ("at", "xa", "tcc")
 
     def deploy(self):
+        port = self.database.server.port
+        url = self.database.jdbc_url.replace(f":{port}/", f":{self._route('database', port)}/")
         properties = {"application": self.name, "port": self.port,
                       "client.tm.defaultGlobalTransactionTimeout": TIMEOUT_MS,
-                      **{f"database.{name}": self.database.jdbc_url for name in ("at_bank", "xa_bank", "tcc")},
+                      **{f"database.{name}": url for name in ("at_bank", "xa_bank", "tcc")},
                       **self._settings}
         command = java_command("vow.bank.Bank", properties, flags=JVM_FLAGS)
 

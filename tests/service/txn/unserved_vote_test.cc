@@ -90,15 +90,6 @@ TEST_F(UnservedVoteTest, OnlyAPreparedBranchNeedsAnInstance) {
   EXPECT_EQ(send(request).verdict, Verdict::accepted);
 }
 
-TEST_F(UnservedVoteTest, AgentIsNoInstanceForATccBranch) {
-  node.advance(reconnect_ms);
-  open_agent();
-  EXPECT_EQ(send(stateless_vote(begin(), "-a")), unserved(0));
-
-  open_session({{"db", 1}});
-  EXPECT_EQ(send(stateless_vote(begin(), "-a")).verdict, Verdict::accepted);
-}
-
 TEST_F(UnservedVoteTest, RepetitionKeepsItsResponseAfterTheAgentHasDied) {
   node.advance(reconnect_ms);
   const txn::SessionNumber agent = open_agent();

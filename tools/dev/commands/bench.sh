@@ -6,7 +6,7 @@
 #   --delay-us N  round-trip time between hosts, for xa_pg, xa_mysql and xa_mariadb
 #   --json FILE   also write the results to FILE: an object if exactly one benchmark is named, otherwise an array
 #
-# VOW_BINARY names the binary that compare, java, latency, messages, sdks, seata and snapshots use, instead of building it.
+# VOW_BINARY names the binary that compare, hot_row, java, latency, messages, sdks, seata and snapshots use, instead of building it.
 # The last line of each benchmark's output is its result as a JSON object.
 
 names=() options=() delay=() json=''
@@ -50,7 +50,7 @@ need_packages_of bench
 configure release
 mapfile -t known < <(cmake --build --preset release --target help | sed -n 's/^bench_\([a-z0-9_]*\): phony$/\1/p')
 ((${#known[@]} > 0)) || die "found no benchmark targets"
-known+=(compare java latency messages seata sdks snapshots) # scripts, not targets
+known+=(compare hot_row java latency messages seata sdks snapshots) # scripts, not targets
 for name in "${names[@]}"; do
   [[ " ${known[*]} " == *" $name "* ]] || usage_error "unknown benchmark '$name'; choose from: ${known[*]}"
   ((${#delay[@]} == 0)) || [[ $name =~ ^xa_(pg|mysql|mariadb)$ ]] || usage_error "$name does not support --delay-us"
@@ -65,7 +65,7 @@ elif ((${#names[@]} == 1)); then
   as_array=false
 fi
 [[ " ${names[*]} " != *" locks "* ]] || need_packages_of bench_locks
-if [[ " ${names[*]} " =~ \ (compare|java|seata)\  ]]; then
+if [[ " ${names[*]} " =~ \ (compare|hot_row|java|seata)\  ]]; then
   need_packages_of java
   { build_seata_clients 2.6.0 && run_maven bench/seata/pom.xml dependency:build-classpath; } || exit
 fi
@@ -74,6 +74,7 @@ if [[ " ${names[*]} " =~ \ (java|xa_pg|xa_mysql)\  ]]; then
   atomikos="$PWD/build/java/vow-bench/*:$PWD/build/java/vow-bench/dependency/*"
 fi
 [[ " ${names[*]} " != *" latency "* ]] || build_latency_programs || exit
+[[ " ${names[*]} " != *" hot_row "* ]] || { build release vow_bench_delay && build_java_programs vow-conformance; } || exit
 if [[ " ${names[*]} " == *" sdks "* ]]; then
   { need_python_sdk test && need_go && go build -C participant-sdk/go/integration -o "$PWD/build/clients/bench-go" ./bench; } || exit
   need_typescript_sdk || exit

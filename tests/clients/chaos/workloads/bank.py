@@ -66,13 +66,16 @@ class Bank:
         fails = chooser.random() < 0.1
 
         if chooser.random() < self.saga_share and serve_steps(services):
-            transfer = Transfer(services, ["saga"] * len(services), account)
-            kind = chooser.choice(("saga", "saga_as_code"))
-            send = functools.partial(self._run_saga, is_code=kind == "saga_as_code")
-        else:
-            transfer = Transfer(services, [chooser.choice(service.modes) for service in services], account)
-            kind = kind_of(transfer.modes)
-            send = functools.partial(run_transaction, timeout_ms=choose_timeout_ms(transfer, chooser))
+            return self._saga_operation(services, account, fails, chooser)
+
+        transfer = Transfer(services, [chooser.choice(service.modes) for service in services], account)
+        send = functools.partial(run_transaction, timeout_ms=choose_timeout_ms(transfer, chooser))
+        return Operation(kind_of(transfer.modes), services, transfer.modes, functools.partial(self._run, send, transfer, fails))
+
+    def _saga_operation(self, services, account, fails, chooser):
+        transfer = Transfer(services, ["saga"] * len(services), account)
+        kind = chooser.choice(("saga", "saga_as_code"))
+        send = functools.partial(self._run_saga, is_code=kind == "saga_as_code")
         return Operation(kind, services, transfer.modes, functools.partial(self._run, send, transfer, fails))
 
     def _admit(self, cluster):
@@ -161,7 +164,7 @@ def add_accounts(database):
 
 
 def serve_steps(services):
-    return not any(service.sdk.is_stateless for service in services)
+    return all(service.sdk.has_callbacks for service in services)
 
 
 def kind_of(modes):

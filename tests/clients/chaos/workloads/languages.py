@@ -8,7 +8,7 @@ from chaos.faults import one_round
 from chaos.haproxy import Haproxy, servers_at
 from chaos.history import Operation
 from chaos.lock_time import lock_time
-from chaos.serverless import ServerlessProgram
+from chaos.serverless import SERVERLESS, ServerlessProgram
 from chaos.system import describe
 from chaos.workloads.bank import Bank, add_accounts, choose_account
 from conformance.program import Program
@@ -36,6 +36,9 @@ CREATE FUNCTION trouble() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 END $$;
 CREATE CONSTRAINT TRIGGER trouble AFTER INSERT ON entry INITIALLY DEFERRED
     FOR EACH ROW WHEN (NEW.effect = 'update') EXECUTE FUNCTION trouble()"""
+
+SAGA_SHARE, LOCKED_SHARE = 0.15, 0.15
+LOCKS = 8
 
 INSTANCES = 3  # of each service with an SDK, if the calls are shared
 ROUND_ROBIN = """\
@@ -66,7 +69,7 @@ class Languages(Bank):
             self._add_instances(sandbox)
 
         # Only the timeout ends a registered transaction whose initiator has died, so the agents' limit does not hold.
-        self.checkers = (*(checker for checker in self.checkers if checker is not lock_time), self.undo_records, row_locks)
+        self.checkers = (*(checker for checker in self.checkers if checker is not lock_time), self.undo_records, row_locks, named_locks)
         self._java_services = start_java_services(self.system, DatabaseWithTimeout)
         self._services.extend(self._java_services)
 
@@ -80,6 +83,11 @@ class Languages(Bank):
         if self._shares and len(with_sdk) > 1 and chooser.random() < 0.7:
             return self._shared_operation(with_sdk, account, chooser)
 
+        with_callbacks = [service for service in with_sdk if service.sdk.has_callbacks]
+        if len(with_callbacks) > 1 and (draw := chooser.random()) < SAGA_SHARE + LOCKED_SHARE:
+            operation = self._saga_operation if draw < SAGA_SHARE else self._locked_operation
+            return operation(with_callbacks, account, chooser.random() < 0.1, chooser)
+
         transfer = Transfer(services, [choose_mode(service, account, chooser) for service in services], account)
 
         # Native transactions compete for the same rows.
@@ -89,6 +97,12 @@ class Languages(Bank):
         send = functools.partial(run_transaction, is_registered=is_registered, culprit=chooser.randrange(len(services)))
         fails = chooser.random() < 0.1
         return Operation(kind, services, transfer.modes, functools.partial(self._run, send, transfer, fails))
+
+    def _locked_operation(self, services, account, fails, chooser):
+        """The fence is a part of the initiator's `xa` branch."""
+        transfer = Transfer(services, ["xa", *(chooser.choice(service.modes) for service in services[1:])], account)
+        send = functools.partial(run_under_lock, name=f"accounts-{account % LOCKS}")
+        return Operation("locked", services, transfer.modes, functools.partial(self._run, send, transfer, fails))
 
     def _shared_operation(self, services, account, chooser):
         transfer = Transfer(services, ["xa"] * len(services), account)
@@ -117,13 +131,17 @@ class Languages(Bank):
         """With --previous, each SDK has the previous release on one of the two servers."""
         def choose(sdk, server):
             is_previous = self._mixes_releases and (sdks.index(sdk) + servers.index(server)) % 2 == 1
-            return previous(sdk) if is_previous else sdk
+            if is_previous:
+                return previous(sdk)
+
+            # A frozen process cannot keep a shared branch.
+            is_frozen = sdk is TYPESCRIPT and server is servers[-1] and not self._shares
+            return SERVERLESS if is_frozen else sdk
 
         return [(choose(sdk, server), server) for sdk, server in super()._place(sdks, servers)]
 
     def _program_type(self, sdk):
-        # A frozen process cannot keep a shared branch.
-        return ServerlessProgram if sdk is TYPESCRIPT and not self._shares else super()._program_type(sdk)
+        return ServerlessProgram if sdk is SERVERLESS else super()._program_type(sdk)
 
     def _choose_services(self, chooser, account):
         """Returns one service of each client, or any two, in the order of the calls."""
@@ -151,6 +169,8 @@ class Languages(Bank):
             "committed_in_five_languages": sum(len(operation.services) > 2 for operation in committed),
             "committed_by_callee": collections.Counter(sorted(
                 service.sdk.name.lower() for operation in committed for service in operation.services[1:])),
+            "committed_by_sdk_and_feature": collections.Counter(sorted(
+                feature for operation in committed for feature in features_of(operation))),
             "freezes": sum(service.freezes for service in self._services if isinstance(service, ServerlessProgram)),
             "kills_by_target": collections.Counter(sorted(injection.target for injection in history.kills()))}
 
@@ -177,6 +197,18 @@ def row_locks(system, history, options):
         yield f"{xid} still holds global row locks"
 
 
+def named_locks(system, history, options):
+    for lock in system.cluster.get("/v1/locks")["locks"]:
+        yield f"the named lock {lock['name']} is still held"
+
+
+def features_of(operation):
+    """Yields the SDK and the feature of each service in a transfer. Only the first has the lock, or the saga's function."""
+    if operation.kind in ("locked", "saga_as_code"):
+        yield f"{operation.services[0].sdk.name.lower()} {operation.kind}"
+    yield from (f"{service.sdk.name.lower()} {mode}" for service, mode in zip(operation.services, operation.modes))
+
+
 def choose_mode(service, account, chooser):
     if service.sdk is not SEATA:
         return chooser.choice(service.modes)
@@ -190,6 +222,11 @@ def run_transaction(transfer, fails, is_registered, culprit):
     if fails:
         add_failure(work, transfer.programs, culprit)
     transfer.run(work, TIMEOUT_MS, registered=is_registered)
+
+
+def run_under_lock(transfer, fails, name):
+    work = transfer.work() | ({"fail": True} if fails else {})
+    transfer.run({"locked": {"name": name, "fence": True, "work": work}}, TIMEOUT_MS)
 
 
 def run_shared_calls(transfer, fails, account, culprit):

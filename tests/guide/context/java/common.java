@@ -19,7 +19,7 @@ import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.web.bind.annotation.*;
 import org.springframework.web.client.*;
 import vow.*;
-import vow.junit.VowCluster;
+import vow.junit.*;
 import vow.spring.VowTransactionManager;
 import vow.spring.VowTransactional;
 import vow.spring.web.TrustedCallers;
@@ -42,6 +42,14 @@ class Common {
 
   record Subscription() {}
 
+  record Line(String item, int count) {}
+
+  interface StockRepository {
+    void take(String item, int count);
+
+    void giveBack(String item, int count);
+  }
+
   interface Reply {
     int status();
 
@@ -49,6 +57,8 @@ class Common {
   }
 
   Vow vow;
+  VowCluster vowCluster;
+  TccAction<Integer> reserve;
   JdbcTemplate jdbc;
   RestClient restClient;
   Orders orders;

@@ -26,8 +26,17 @@ declare global {
   const drizzle: typeof import("drizzle-orm/node-postgres").drizzle;
   const knex: typeof import("knex").knex;
   const Kysely: typeof import("kysely").Kysely;
+  const MikroORM: typeof import("@mikro-orm/postgresql").MikroORM;
   const PostgresDialect: typeof import("kysely").PostgresDialect;
   const PrismaClient: new (options: { adapter: object }) => object;
+  const Sequelize: typeof import("sequelize").Sequelize;
+
+  const apolloServer: import("@apollo/server").ApolloServer;
+  const createExpressMiddleware: typeof import("@trpc/server/adapters/express").createExpressMiddleware;
+  const express: typeof import("express");
+  const expressMiddleware: typeof import("@as-integrations/express5").expressMiddleware;
+  const router: import("@trpc/server").AnyRouter;
+  const yoga: import("graphql-yoga").YogaServerInstance<object, object>;
 
   const expressApp: Express;
   const fastifyApp: FastifyInstance;
@@ -36,14 +45,17 @@ declare global {
 
   const call: ReturnType<typeof vow.wrapFetch>;
   const db: NodePgDatabase;
+  const holiday: vow.SagaFunction<number, number>;
   const incoming: vow.IncomingRequest;
   const items: string[];
   const messageId: string;
   const pool: Pool;
   const purchases: typeof purchaseTable;
+  const reserveFunds: vow.Action<number>;
   const subscription: object;
   const token: string;
   const trusted: ReturnType<typeof vow.trustHeader>;
+  const vowCluster: import("vow-sdk/testing").Cluster;
 
   function charge(subscription: object): Promise<number>;
   function createOrder(): Promise<object>;
