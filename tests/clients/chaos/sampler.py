@@ -81,7 +81,7 @@ def service_sizes(service):
 
     # Go's conformance program runs under the race detector, whose own memory keeps growing. A JVM and Node.js grow
     # into their heaps after each restart.
-    if not (service.sdk is GO and isinstance(service, Program)) and service.sdk not in (JAVA, TYPESCRIPT):
+    if not (service.sdk is GO and isinstance(service, Program)) and service.sdk.name not in (JAVA.name, TYPESCRIPT.name):
         yield "service_memory", service.process.resident_bytes()
 
 
