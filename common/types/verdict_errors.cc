@@ -33,7 +33,7 @@ VerdictError verdict_error(Verdict verdict, Reason reason) {
               "Retry the transaction. If this is frequent, check `vow cluster status` and the nodes' logs."};
     case Reason::enlistment_mismatch:
       return {"VOW-2109", true,
-              "Retry the transaction. If this is frequent, let the service's instances reach each other directly, and set VOW_INSTANCE_URL if an instance cannot discover its own address. If several processes share one port, keep connections alive, or let the proxy hash the xid."};
+              "Different services cannot share a branch, so call those in the mode separate. Otherwise retry the transaction. If this is frequent, let the service's instances reach each other directly, and set VOW_INSTANCE_URL if an instance cannot discover its own address. If several processes share one port, keep connections alive, or let the proxy hash the xid."};
     case Reason::preparation_mismatch:
       return {"VOW-2110", false,
               "No action is needed. The duplicate is rolled back."};

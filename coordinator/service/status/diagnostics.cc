@@ -428,7 +428,10 @@ std::string phase_two_remedy(std::string_view error) {
         code);
   }
 
-  return database_remedy(error) + " The affected rows stay locked until a retry succeeds.";
+  return database_remedy(error) +
+         " The affected rows stay locked or reserved until a retry succeeds. If the error comes from the "
+         "confirm or "
+         "the cancel of a TCC action, fix that code instead.";
 }
 
 std::string pluralize(std::int64_t count, std::string_view singular, std::string_view plural) {

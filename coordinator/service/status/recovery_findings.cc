@@ -39,10 +39,18 @@ std::string operator_remedy(const Ruling& ruling) {
       ruling.stuck->reason);
 }
 
-std::string overdue_remedy(const ScanReport& report, txn::Verdict verdict) {
+std::string overdue_remedy(const ScanReport& report, const StuckBranches& group) {
+  const txn::Verdict verdict = group.ruling.outcome.verdict;
   if (verdict == txn::Verdict::pending || verdict == txn::Verdict::unknown) {
     return "The branch waits for the cluster to replicate its outcome, and its service is not at fault. If "
            "this persists, see `vow cluster status` and the members' /readyz?verbose.";
+  }
+
+  const auto parsed = txn::parse_prepared_name(group.name);
+  if (parsed && parsed->preparation.branch.is_barrier()) {
+    return "Only a process that defines the branch's action can confirm or cancel it. The branch's row in "
+           "vow_branch "
+           "names that action. Start such a process, or check its log.";
   }
   return fmt::format(
       "The rows stay locked until the branch is finished. Check the log of {}, and restart the process if it "
@@ -76,7 +84,7 @@ wire::Finding stuck_finding(const std::string& resource, const ScanReport& repor
         "denied.";
   } else {
     cause = fmt::format("the state of its transaction is {}", name(ruling.outcome.verdict));
-    finding.remedy = overdue_remedy(report, ruling.outcome.verdict);
+    finding.remedy = overdue_remedy(report, group);
   }
 
   finding.message = fmt::format("Branch {} has been prepared in {} for {}: {}.", group.name, resource,

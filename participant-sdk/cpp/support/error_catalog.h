@@ -16,7 +16,7 @@ inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> cluster_not_configured{
     "add that cluster to client_options::endpoints or VOW_ENDPOINTS of this service", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> shared_branch_unreachable{
     "VOW-2109", "cannot reach the shared branch on {}: {}",
-    "the transaction can be retried; if this is frequent, let the service's instances reach each other, or see `vow explain VOW-2109`", sdk::may_retry};
+    "the transaction can be retried; if this is frequent, let the service's instances reach each other; if another service uses the same database, use the call mode separate; see `vow explain VOW-2109`", sdk::may_retry};
 inline constexpr sdk::ErrorTemplate<vow::misuse, 1> home_not_configured{
     "VOW-3011", "{}",
     "add that cluster to client_options::endpoints or VOW_ENDPOINTS", {}};

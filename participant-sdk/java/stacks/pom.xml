@@ -166,6 +166,7 @@
               <testExcludes>
                 <testExclude>**/BatchTest.java</testExclude>
                 <testExclude>**/DubboTest.java</testExclude>
+                <testExclude>**/TripleTest.java</testExclude>
               </testExcludes>
             </configuration>
           </plugin>

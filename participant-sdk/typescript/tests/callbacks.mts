@@ -5,7 +5,7 @@ import { after, describe, test } from "node:test";
 import * as vow from "vow-sdk";
 import { assertCancelRevertsTry } from "vow-sdk/testing";
 
-import { cluster, databases, fail, ignore, rejectsWith } from "./fixture.mjs";
+import { barrier, call, cluster, databases, fail, ignore, rejectsWith } from "./fixture.mjs";
 
 const { transaction } = vow;
 const WAIT_MS = 30_000;
@@ -34,6 +34,42 @@ for (const database of databases) {
       assert.deepEqual(await database.names(), []);
       assert.equal(await transaction("test", () => reserve("b")), "b");
       assert.deepEqual(await database.names(), ["b"]);
+    });
+
+    test("a try cannot call a service, commit by itself, or take a payload that JSON would change", async () => {
+      const run = vow.defineAction(resource, "run", {
+        try: (what: unknown): unknown => (what === "call" ? call("http://127.0.0.1:1") : database.query(String(what))),
+        cancel: ignore,
+      });
+      const rejects = (text: RegExp, payload: unknown) =>
+        rejectsWith(
+          5004,
+          text,
+          transaction("test", () => run(payload)),
+        );
+
+      await rejects(/TCC callback/, "call");
+      await rejects(/'expiry', an instance of Date/, { expiry: new Date() });
+      if (database.type === "mysql") {
+        await rejects(/would commit/, "create table if not exists item (name int)");
+      }
+    });
+
+    test("a try that waits for its own transaction names the cause", async () => {
+      const reserve = vow.defineAction(resource, "book", { try: insert, cancel: remove });
+      const sameRow = transaction("test", () => insert("a").then(reserve));
+      await rejectsWith(5023, /its own transaction has written/, sameRow);
+
+      // Both drivers have ten connections by default.
+      const connected = barrier(10);
+      const work = (name: string) => () =>
+        database
+          .query("select 1")
+          .then(connected)
+          .then(() => reserve(name))
+          .then(fail);
+      const errors = await Promise.all([..."0123456789"].map((name) => transaction("test", work(name)).catch(String)));
+      assert.match(errors.join(), /a try needs one of its own/);
     });
 
     test("a saga is compensated after its skipped waits", async () => {

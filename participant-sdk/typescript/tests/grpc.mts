@@ -4,7 +4,7 @@ import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 
 import * as grpc from "@grpc/grpc-js";
-import { transaction } from "vow-sdk";
+import { transaction, withoutTransaction } from "vow-sdk";
 import { clientInterceptor, expecting, serverInterceptor } from "vow-sdk/grpc";
 
 import { fail, Failure, ignore, orders, rejectsWith, stock, trusted } from "./fixture.mjs";
@@ -59,6 +59,20 @@ describe("gRPC", () => {
     assert.equal(await transaction("test", () => orders.insert("b").then(() => send("b"))), "b");
     assert.equal(await send("c"), "c");
     assert.deepEqual([await orders.names(), await stock.names()], [["b"], ["b", "c"]]);
+  });
+
+  test("a call stays in its transaction if an earlier interceptor starts it from another context", async () => {
+    const fromOutside: grpc.Interceptor = (options, next) =>
+      new grpc.InterceptingCall(next(options), {
+        start: (metadata, listener, start) => void withoutTransaction(() => start(metadata, listener)),
+      });
+    const interceptors = [fromOutside, clientInterceptor({ metadata: { "x-service-token": "secret" } })];
+
+    await assert.rejects(
+      transaction("test", () => send("a", { interceptors }).then(fail)),
+      Failure,
+    );
+    assert.deepEqual(await stock.names(), []);
   });
 
   test("shared calls see the earlier ones", async () => {

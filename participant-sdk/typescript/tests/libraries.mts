@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { EntitySchema as MikroSchema, MikroORM, type Options } from "@mikro-orm/core";
+import { EntitySchema as MikroSchema, MikroORM, type Options, RequestContext } from "@mikro-orm/core";
 import { MySqlDriver } from "@mikro-orm/mysql";
 import { PostgreSqlDriver } from "@mikro-orm/postgresql";
 import { PrismaMariaDb } from "@prisma/adapter-mariadb";
@@ -21,7 +21,7 @@ import postgres from "postgres";
 import postgres3 from "postgres3";
 import { DataTypes, Sequelize, Transaction } from "sequelize";
 import { DataSource, type EntityManager, EntitySchema } from "typeorm";
-import { transaction, VowError } from "vow-sdk";
+import { defineAction, stopWorker, transaction, VowError } from "vow-sdk";
 import { enlistKnex } from "vow-sdk/knex";
 import { enlistMikroOrm } from "vow-sdk/mikro-orm";
 import { enlistPostgres } from "vow-sdk/pg";
@@ -503,6 +503,40 @@ for (const database of databases) {
           ["a", "b"],
         ],
       );
+    });
+
+    test("a try has an entity manager of its own in MikroORM", async (context) => {
+      const { item, orm } = await newMikroOrm(database);
+      context.after(() => stopWorker().then(() => orm.close()));
+
+      const captured = orm.em.fork();
+      const reserve = defineAction(database.resource, "mikro", {
+        try: (name: string): unknown =>
+          name === "captured" ? captured.flush() : orm.em.create(item, { name, quantity: 1 }),
+        cancel: async (name) => orm.em.remove(await orm.em.findOneOrFail(item, { name })),
+      });
+      const order = (name: string) =>
+        RequestContext.create(orm.em, async () => {
+          orm.em.create(item, { name: "pending", quantity: 1 });
+          await orm.em.fork().transactional(() => reserve(name));
+          assert.deepEqual(await database.names(), [name]);
+          fail();
+        });
+
+      await assert.rejects(
+        transaction("test", () => reserve("a").then(fail)),
+        Failure,
+      );
+      await assert.rejects(
+        transaction("test", () => order("b")),
+        /has failed|rolled back after/,
+      );
+      await rejectsWith(
+        5004,
+        /entity manager from before/,
+        transaction("test", () => order("captured")),
+      );
+      assert.deepEqual(await database.names(), []);
     });
 
     test("MikroORM's subscribers learn the real outcome", async (context) => {

@@ -119,7 +119,7 @@ var (
 		"do not retry; call Client.WaitForOutcome to get the outcome once a coordinator is reachable")
 	SharedBranchUnreachable = define("VOW-2109", ErrRolledBack, retryable, RolledBack,
 		"cannot reach the shared branch on %v: %v",
-		"the transaction can be retried; if this is frequent, let the service's instances reach each other, or see `vow explain VOW-2109`")
+		"the transaction can be retried; if this is frequent, let the service's instances reach each other; if another service uses the same database, use the call mode separate; see `vow explain VOW-2109`")
 	NoCoordinator = define("VOW-5001", ErrUnavailable, retryable, RolledBack,
 		"cannot run '%v': timed out waiting for the cluster's leader (%v)",
 		"check that the cluster is running (`vow cluster status`) and that Config.Endpoints or VOW_ENDPOINTS lists its members")

@@ -101,7 +101,7 @@ ERRORS = {
         "do not retry; call Client.wait_for_outcome() to get the outcome once a coordinator is reachable"),
     "shared_branch_unreachable": Template("VOW-2109", "RolledBack", "rolled_back", True,
         "cannot reach the shared branch on {}: {}",
-        "the transaction can be retried; if this is frequent, let the service's instances reach each other, or see `vow explain VOW-2109`"),
+        "the transaction can be retried; if this is frequent, let the service's instances reach each other; if another service uses the same database, use the call mode separate; see `vow explain VOW-2109`"),
     "no_coordinator": Template("VOW-5001", "Unavailable", "rolled_back", True,
         "cannot run '{}': timed out waiting for the cluster's leader ({})",
         "check that the cluster is running (`vow cluster status`) and that Client(endpoints=...) or VOW_ENDPOINTS lists its members"),

@@ -67,6 +67,8 @@ export interface Database {
 
   connect(): Promise<Connection>;
   newBranch(owner: Owner): Branch;
+  /** Gives a TCC callback or a saga step a library's context of its own, apart from that of its caller. */
+  aroundCallback?<T>(work: () => Promise<T>): Promise<T>;
 }
 
 /** The transaction of a branch. */
@@ -78,6 +80,8 @@ export interface Owner {
   readonly knownXid: string | undefined;
   /** True if the coordinator will rely on the branch's local commit, which so needs a checked database. */
   readonly hasBarrierRow: boolean;
+  /** True for the local transaction of a TCC try. */
+  readonly isTry: boolean;
 
   /** Returns the xid for a database that needs it at the begin. A saga step has none. */
   xidForBegin(): Promise<string | undefined>;
@@ -479,8 +483,9 @@ export abstract class Branch implements Voter {
       const connecting = this.#await(() => this.#connect());
 
       // A shared branch keeps its connection until the commit, so two transactions can wait for each other's pools.
-      if (isShared && !(await settlesWithin(LOCK_TIMEOUT_MS, connecting))) {
-        const cause = `the pool has had no free connection for ${LOCK_TIMEOUT_MS} ms; each shared branch keeps one until its commit`;
+      // Likewise, the callers of tries may hold all connections of one pool.
+      if ((isShared || this.owner.isTry) && !(await settlesWithin(LOCK_TIMEOUT_MS, connecting))) {
+        const cause = `the pool has had no free connection for ${LOCK_TIMEOUT_MS} ms; a shared branch keeps one until its commit, and a try needs one of its own`;
         throw errors.transient(this.database.name, cause);
       }
 

@@ -50,6 +50,9 @@ const WRITES = words("insert update delete merge replace truncate");
 const WRITES_IN_QUERIES = words("into update delete");
 const LOCK_STRENGTHS = words("update share no key");
 
+/** In MySQL, these commit the open transaction, unless they concern a temporary table. */
+const COMMITTING = words("alter check create drop flush grant lock optimize rename repair revoke truncate");
+
 /** The kinds that a script takes from any of its statements, if none of them has a more specific one. */
 const GENERAL_KINDS = ["other", "call", "release", "read"];
 const READING_KINDS = ["read", "call", "savepoint", "release", "rollback_to"];
@@ -83,6 +86,14 @@ export function classify(sql: string, dialect: Dialect, resource: string): Scrip
 /** Returns whether the text shows neither a write nor a lock. A function or a view can still hide one. */
 export function looksLikeRead(script: Script): boolean {
   return (script.parts ?? [script]).every(({ kind }) => READING_KINDS.includes(kind));
+}
+
+/** Returns whether MySQL commits a local transaction before one of these statements. */
+export function commitsImplicitly(sql: string): boolean {
+  return splitStatements(sql, "mysql").some(
+    ([first = "", second]) =>
+      (COMMITTING.has(first) && second !== "temporary") || (first === "analyze" && second === "table"),
+  );
 }
 
 /** Returns whether MySQL may run a part of the text that the scanner skips. That depends on its version and its sql_mode. */

@@ -71,9 +71,11 @@ export function wrapFetch(hosts: readonly string[], options: FetchOptions = {}) 
 
   return function call(input: string | URL | Request, init: CallInit = {}): Promise<Response> {
     // A step may call anything, and passes its own key on to make that idempotent.
-    return inContext("a call", (transaction) =>
-      transaction && transaction.kind !== "callback" ? callIn(transaction, input, init) : plainFetch(input, init),
-    );
+    // A failed try has no cancel, so nothing would revert its call to a participant.
+    return inContext("a call", (transaction) => {
+      const isCovered = transaction?.kind !== "callback" || (transaction.isTry && isListed(allHosts, urlOf(input)));
+      return transaction && isCovered ? callIn(transaction, input, init) : plainFetch(input, init);
+    });
   };
 
   async function callIn(
@@ -82,7 +84,7 @@ export function wrapFetch(hosts: readonly string[], options: FetchOptions = {}) 
     init: CallInit,
   ): Promise<Response> {
     const original = typeof input === "object" && "url" in input ? input : undefined;
-    const url = new URL(original?.url ?? String(input));
+    const url = urlOf(input);
     const target = url.origin + url.pathname; // The query and the user information may be confidential.
     transaction.guard(`the call to ${target}`, () => {
       if (!isListed(allHosts, url)) {
@@ -108,6 +110,10 @@ export function wrapFetch(hosts: readonly string[], options: FetchOptions = {}) 
     });
     return response;
   }
+}
+
+function urlOf(input: string | URL | Request): URL {
+  return new URL(typeof input === "object" && "url" in input ? input.url : String(input));
 }
 
 async function inspect(response: Response) {

@@ -1,4 +1,6 @@
 // The interceptors for unary methods of gRPC. The transaction travels in metadata, so the .proto file needs no change.
+import { AsyncResource } from "node:async_hooks";
+
 import {
   type CallOptions,
   InterceptingCall,
@@ -90,7 +92,7 @@ export function clientInterceptor(options: ClientOptions = {}): Interceptor {
 
   return (callOptions, nextCall) => {
     const transaction = contextTransaction();
-    if (!transaction || transaction.kind === "callback") {
+    if (!transaction || (transaction.kind === "callback" && !transaction.isTry)) {
       return new InterceptingCall(nextCall(callOptions));
     }
 
@@ -110,7 +112,9 @@ export function clientInterceptor(options: ClientOptions = {}): Interceptor {
         },
       );
     };
-    return new InterceptingCall(plain, { start });
+
+    // An earlier interceptor may start the call from a callback, which has another context.
+    return new InterceptingCall(plain, { start: AsyncResource.bind(start) });
   };
 }
 

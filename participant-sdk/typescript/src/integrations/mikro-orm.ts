@@ -1,6 +1,11 @@
 // Enlists MikroORM 6, which runs its statements through Knex.
+import { AsyncLocalStorage } from "node:async_hooks";
+
+import { type EntityManager, TransactionContext } from "@mikro-orm/core";
+
 import { errors } from "../catalog.js";
 import type { EnlistOptions } from "../drivers/pools.js";
+import { resourceNamed } from "../transaction/resources.js";
 import { contextTransaction } from "../transaction/transaction.js";
 import { notifyOfOutcome } from "./hooks.js";
 import { enlistKnex } from "./knex.js";
@@ -57,7 +62,40 @@ export function enlistMikroOrm<Orm extends { em: { getDriver(): unknown } }>(
 
   const commit = primary.commit.bind(primary);
   primary.commit = (context, broadcaster, ...rest) => commit(context, broadcaster && delayed(broadcaster), ...rest);
+
+  isolateCallbacks(name, orm.em as unknown as EntityManager);
   return orm;
+}
+
+/**
+ * Gives each TCC callback and saga step an entity manager of its own, and flushes that at the end. With its caller's, a try
+ * would commit the caller's pending changes, or leave its own to the caller's transaction.
+ */
+function isolateCallbacks(name: string, root: EntityManager): void {
+  const ownManager = new AsyncLocalStorage<EntityManager>();
+
+  resourceNamed(name).aroundCallback = (work) => {
+    const manager = root.fork();
+    const run = async () => {
+      const result = await work();
+      await manager.flush();
+      return result;
+    };
+    return ownManager.run(manager, () => TransactionContext.create(manager, run));
+  };
+
+  // The IDs of entity managers increase, so a lower one belongs to a fork from before the callback.
+  root.getEventManager().registerSubscriber({
+    beforeFlush({ em }) {
+      const transaction = contextTransaction();
+      if (transaction?.kind === "callback" && em._id < (ownManager.getStore()?._id ?? 0)) {
+        const message = `cannot flush an entity manager from before '${transaction.name}': its changes would commit with it`;
+        throw transaction.fail(
+          errors.badOptions(message, "use orm.em in the callback, and pass IDs instead of entities"),
+        );
+      }
+    },
+  });
 }
 
 /** Returns a broadcaster that announces the outcome of Vow's transaction, instead of the release of a savepoint. */

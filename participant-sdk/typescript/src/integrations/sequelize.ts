@@ -2,6 +2,7 @@
 import { errors } from "../catalog.js";
 import { enlistLibraryPool } from "../drivers/library-pools.js";
 import { type EnlistOptions, sessionOwners } from "../drivers/pools.js";
+import { resourceNamed } from "../transaction/resources.js";
 import { contextTransaction } from "../transaction/transaction.js";
 import { replaceMethod } from "./hooks.js";
 
@@ -11,13 +12,19 @@ interface Transaction {
   connection: object;
 }
 
+/** The storage in which `Sequelize.useCLS()` keeps the current transaction. */
+interface Namespace {
+  run(work: () => void): unknown;
+  set(key: string, value: unknown): unknown;
+}
+
 interface InsertOptions {
   exception?: boolean;
   transaction?: Transaction | null;
 }
 
 interface Instance {
-  constructor: { version: string; Transaction: { prototype: object } };
+  constructor: { version: string; Transaction: { prototype: object }; _cls?: Namespace };
   connectionManager: {
     lib: object;
     getConnection(...parameters: unknown[]): Promise<object>;
@@ -68,11 +75,26 @@ export function enlistSequelize<Sequelize extends { getDialect(): string }>(
   manager.releaseConnection = pool.release;
   manager.destroyConnection = pool.destroy;
 
+  resourceNamed(name).aroundCallback = (work) => withoutOwnTransaction(instance.constructor._cls, work);
   delayCommitHooks(Transaction.prototype);
   if (dialect === "postgres") {
     avoidTemporaryFunctions(instance);
   }
   return sequelize;
+}
+
+/** Keeps a try from inheriting the transaction of Sequelize in which it is called. */
+function withoutOwnTransaction<T>(namespace: Namespace | undefined, work: () => Promise<T>): Promise<T> {
+  if (!namespace) {
+    return work();
+  }
+
+  return new Promise((resolve) =>
+    namespace.run(() => {
+      namespace.set("transaction", null);
+      resolve(work());
+    }),
+  );
 }
 
 /** In Vow's transaction, Sequelize's commit only releases a savepoint, and its rows can still be rolled back. */

@@ -141,8 +141,11 @@ export async function assertCancelRevertsTry<Payload>(
   await trying.catch((error: unknown) => (error === rollback ? undefined : Promise.reject(error)));
 
   const after = await readRows();
-  const rows = `before: ${JSON.stringify(before)}\nafter:  ${JSON.stringify(after)}`;
-  assert.deepEqual(after, before, `the cancel has not restored the tables\n${rows}`);
+  const changes = Object.keys(after).flatMap((table) => [
+    ...before[table]!.filter((row) => !after[table]!.includes(row)).map((row) => `- ${table} ${row}`),
+    ...after[table]!.filter((row) => !before[table]!.includes(row)).map((row) => `+ ${table} ${row}`),
+  ]);
+  assert.deepEqual(after, before, ["the cancel has not restored the tables", ...changes].join("\n"));
 }
 
 /** Returns the sorted rows of each table. */

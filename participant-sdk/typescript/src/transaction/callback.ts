@@ -53,6 +53,19 @@ export class BarrierTransaction extends CallbackTransaction {
   /** True if the latest transient error was a lock timeout. */
   hasTimedOutOnLock = false;
 
+  /** Only a try has a `caller`. */
+  constructor(
+    name: string,
+    database: Database,
+    private readonly caller?: BaseTransaction,
+  ) {
+    super(name, database, caller?.deadline);
+  }
+
+  override get isTry(): boolean {
+    return this.caller !== undefined;
+  }
+
   /** Runs the body, and commits unless it throws. An error of the SDK replaces that of the body. */
   async run<T>(body: (rows: BarrierRows) => Promise<T>): Promise<T> {
     const start = async () => {
@@ -61,7 +74,8 @@ export class BarrierTransaction extends CallbackTransaction {
       }
 
       // A callback that is stuck must not keep its command from being executed again.
-      const running = body(new BarrierRows(this.branch));
+      const work = () => body(new BarrierRows(this.branch));
+      const running = this.branch.database.aroundCallback?.(work) ?? work();
       if (!(await settlesWithin(this.deadline.remainingMs + GRACE_MS, running))) {
         throw this.failure!;
       }
@@ -75,7 +89,11 @@ export class BarrierTransaction extends CallbackTransaction {
 
   override onTransientError(branch: Branch, error: unknown, isLockTimeout: boolean): void {
     this.hasTimedOutOnLock = isLockTimeout;
-    super.onTransientError(branch, error, isLockTimeout);
+
+    const isWrittenByCaller = this.caller?.branches.some(
+      (own) => own.database === branch.database && own.mayHaveWritten,
+    );
+    this.fail((isLockTimeout && isWrittenByCaller ? errors.tryWaitedForLock : errors.transient)(this.name, error));
   }
 
   protected override async complete(): Promise<void> {

@@ -18,6 +18,7 @@ import { type Branch, type Connection, type Database, LOCK_TIMEOUT_MS } from "..
 import { localSettings } from "../database/settings.js";
 import {
   classify,
+  commitsImplicitly,
   isAmbiguous,
   looksLikeRead,
   type Modes,
@@ -111,6 +112,13 @@ export class Session {
       }
 
       const statement = classify(sql, this.#branch.database.dialect, this.#resource);
+      if (statement.kind !== "read" && this.#isLocalOnMysql && commitsImplicitly(sql)) {
+        throw errors.badOptions(
+          `cannot run DDL, TRUNCATE or LOCK TABLES in '${this.#transaction.name}': the server would commit its work`,
+          "use DELETE, and change the schema outside steps and TCC callbacks",
+        );
+      }
+
       const nesting = (other === this.#transaction && storage.getStore()?.nesting) || [];
       const earlierCalls = this.#transaction.calls.count;
       return this.#queue.run(async () => {
@@ -237,6 +245,11 @@ export class Session {
     if (statement.kind !== "savepoint" && index >= 0) {
       savepoints.splice(statement.kind === "release" ? index : index + 1);
     }
+  }
+
+  /** The row of a callback would commit before its work. In an XA branch, the server itself prevents that. */
+  get #isLocalOnMysql(): boolean {
+    return this.#transaction.kind === "callback" && this.#branch.database.dialect === "mysql";
   }
 
   get #savepoints(): Savepoint[] {

@@ -110,6 +110,10 @@ export abstract class BaseTransaction implements Transaction, Owner {
     return this.path;
   }
 
+  get isTry(): boolean {
+    return false;
+  }
+
   /** The branches that have had a statement. */
   get branches(): Branch[] {
     return [...this.#branches.values()].filter((branch) => branch.isUsed);

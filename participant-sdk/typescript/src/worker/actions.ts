@@ -75,8 +75,10 @@ export function defineAction<Payload, Result = unknown>(
         );
       }
       return transaction.track(subject, () => {
+        // After a second definition, as in a reload of the module, this try must still match the confirm and the cancel.
+        const latest = phaseTwo.actions.get(name) as typeof callbacks;
         const branch = new TccBranch(transaction, phaseTwo, resource, name);
-        return branch.try(toJson(payload), (decoded) => callbacks.try(decoded as Payload));
+        return branch.try(toJson(payload), (decoded) => latest.try(decoded as Payload));
       });
     });
   return Object.assign(action, { resource });
@@ -156,7 +158,7 @@ class TccBranch implements Try {
     const key = { xid: await transaction.requireXid(), preparation, kind: "tcc", action };
     await worker.requireAccepted(transaction.deadline);
 
-    const local = new BarrierTransaction(action, resourceNamed(this.resource), transaction.deadline);
+    const local = new BarrierTransaction(action, resourceNamed(this.resource), transaction);
     try {
       return await local.run((rows) => runTry(rows, key, payload, callback));
     } catch (error) {

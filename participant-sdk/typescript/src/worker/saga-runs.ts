@@ -102,7 +102,7 @@ export function defineSaga<Input, Result>(
 
   return {
     name,
-    start: (input, options = {}) => startSaga(name, { ...options, input }),
+    start: async (input, options = {}) => startSaga(name, { ...options, input: JSON.parse(toJson(input)) }),
     waitFor: waitForSaga as SagaFunction<Input, Result>["waitFor"],
   };
 }

@@ -1,5 +1,6 @@
 package vow;
 
+import java.net.URI;
 import java.sql.SQLException;
 import vow.database.BarrierRows;
 import vow.database.Branch;
@@ -15,17 +16,22 @@ final class BarrierTransaction extends CallbackTransaction {
   }
 
   private final Database database;
+  private final Transaction caller; // null unless this is a try
   private Branch branch;
   private boolean hasReachedCommit;
 
-  BarrierTransaction(Vow vow, Database database, String name, Deadline deadline) {
-    super(vow, name, deadline);
-    this.database = database;
-  }
-
   /** Creates a transaction with the client's timeout. */
   BarrierTransaction(Vow vow, Database database, String name) {
-    this(vow, database, name, Deadline.after(vow.timeout));
+    super(vow, name, Deadline.after(vow.timeout));
+    this.database = database;
+    this.caller = null;
+  }
+
+  /** Creates the transaction of a try. */
+  BarrierTransaction(Transaction caller, Database database, String action) {
+    super(caller.vow, action, caller.deadline);
+    this.database = database;
+    this.caller = caller;
   }
 
   /** Suspends the thread's transaction, runs the body in this one, and commits unless the body throws. */
@@ -45,6 +51,22 @@ final class BarrierTransaction extends CallbackTransaction {
   /** Returns whether the row may have been committed, even if {@link #run} has thrown. */
   boolean hasReachedCommit() {
     return hasReachedCommit;
+  }
+
+  @Override
+  public boolean isTry() {
+    return caller != null;
+  }
+
+  /** A failed try has no cancel, so nothing would revert its call to a participant. */
+  @Override
+  public boolean includes(URI uri) {
+    return isTry() && vow.isParticipant(uri);
+  }
+
+  /** Returns whether the caller of this try may hold the lock for which it has waited. */
+  boolean mayWaitForCaller() {
+    return isTry() && caller.branches.hasWritten(database);
   }
 
   @Override

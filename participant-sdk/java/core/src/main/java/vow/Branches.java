@@ -16,6 +16,7 @@ import vow.database.SqlText;
 import vow.database.Voter;
 import vow.database.XaBranch;
 import vow.internal.Deadline;
+import vow.internal.ErrorTemplate;
 import vow.internal.Errors;
 import vow.internal.Names;
 import vow.internal.Request;
@@ -69,6 +70,13 @@ final class Branches {
 
   /** Admits a statement of the application, and notes it. {@code text} is null for a write of the SDK's own. */
   void beforeStatement(Branch branch, SqlText.Findings text) {
+    // The row of a callback would commit before its work. In an XA branch, the server itself rejects such a statement.
+    if (text != null && text.commitsImplicitly() && transaction instanceof CallbackTransaction) {
+      throw transaction.fail(Errors.BAD_OPTIONS.with(
+          "cannot run DDL, TRUNCATE or LOCK TABLES in '" + transaction.name() + "': the server would commit its work",
+          "use DELETE, and change the schema outside steps and TCC callbacks"));
+    }
+
     boolean isRead = text != null && text.isRead() && !text.isAmbiguous();
     transaction.check(() -> transaction.uses.beforeStatement(branch, isRead));
 
@@ -78,6 +86,10 @@ final class Branches {
       transaction.requireWritable();
       onWrite(branch);
     }
+  }
+
+  boolean hasWritten(Database database) {
+    return list.stream().anyMatch(branch -> branch.database() == database && branch.hasWritten());
   }
 
   /** Notes work that may write or lock. */
@@ -107,10 +119,8 @@ final class Branches {
       return null;
     }
 
-    boolean mayWaitForEarlierCall = branch.isLockTimeout(cause) && transaction.sharedCall == null
-        && !transaction.uses.of(branch.database().name()).isRead();
-    VowException error =
-        (mayWaitForEarlierCall ? Errors.CALL_WAITED_FOR_LOCK : Errors.TRANSIENT).with(transaction.name(), cause);
+    ErrorTemplate template = branch.isLockTimeout(cause) ? lockTimeoutError(branch) : Errors.TRANSIENT;
+    VowException error = template.with(transaction.name(), cause);
     if (!branch.failsAfterError()) {
       return transaction.fail(error);
     }
@@ -240,6 +250,16 @@ final class Branches {
     });
   }
 
+  /** The holder of the lock may be another part of the same transaction. */
+  private ErrorTemplate lockTimeoutError(Branch branch) {
+    if (transaction instanceof BarrierTransaction local && local.mayWaitForCaller()) {
+      return Errors.TRY_WAITED_FOR_LOCK;
+    }
+
+    boolean mayWaitForCall = transaction.sharedCall == null && !transaction.uses.of(branch.database().name()).isRead();
+    return mayWaitForCall ? Errors.CALL_WAITED_FOR_LOCK : Errors.TRANSIENT;
+  }
+
   private Branch begin(Database database) throws SQLException {
     transaction.requireTime(database.name(), "begin");
     if (transaction instanceof CallbackTransaction && !list.isEmpty()) {
@@ -282,9 +302,10 @@ final class Branches {
     var settings =
         new Database.Settings(path, xid, isolation, isReadOnly, transaction.isLocal(), transaction.hasBarrierRow());
 
-    Branch branch = sharedCall == null
-        ? database.newBranch(settings, database.pool()::getConnection)
-        : sharedCall.newBranch(database, settings);
+    // The callers of tries may hold all connections of the pool, and would wait for each other.
+    Database.ConnectionSource source =
+        transaction.isTry() ? PoolWait.limited(transaction.vow, database) : database.pool()::getConnection;
+    Branch branch = sharedCall == null ? database.newBranch(settings, source) : sharedCall.newBranch(database, settings);
     list.add(branch);
     transaction.startTimer();
 

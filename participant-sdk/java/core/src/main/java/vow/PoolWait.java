@@ -33,7 +33,7 @@ final class PoolWait {
     } catch (SQLException | RuntimeException error) {
       if (stop()) {
         throw new SQLTransientConnectionException("the pool of " + database.name() + " has had no free connection for "
-            + LIMIT.toSeconds() + " s; each shared branch keeps one until its commit", error);
+            + LIMIT.toSeconds() + " s; a shared branch keeps one until its commit, and a try needs one of its own", error);
       }
       throw error;
     } finally {

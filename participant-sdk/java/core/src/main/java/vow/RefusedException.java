@@ -17,6 +17,6 @@ public class RefusedException extends RuntimeException {
 
   /** Takes the reason, which the saga's status shows. */
   public RefusedException(String reason) {
-    super(Objects.requireNonNull(reason));
+    super(Objects.requireNonNullElse(reason, "refused"));
   }
 }

@@ -77,8 +77,12 @@ public final class SagaRun {
     this.task = command.task();
   }
 
-  /** Throws if the thread is in a saga's function, each of whose runs would repeat the work. */
-  static void rejectInFunction(String work) {
+  /**
+   * Throws if the thread is in a saga's function, each of whose runs would repeat the work.
+   *
+   * @hidden
+   */
+  public static void rejectInFunction(String work) {
     SagaRun run = CURRENT.get();
     if (run != null) {
       throw run.fail("cannot " + work + " in the function of the saga '" + run.name() + "', which runs repeatedly",
@@ -110,7 +114,9 @@ public final class SagaRun {
     if (position >= task.path("steps").asInt()) {
       CURRENT.remove();
       try {
-        value = Json.from(compute.call());
+        T computed = compute.call();
+        value = Json.from(computed);
+        Json.requireRestorable(computed, value, type);
       } catch (Exception error) {
         stall(error); // The next run might compute a value, so the function must not continue without one.
         throw new RunEnded();
@@ -200,7 +206,8 @@ public final class SagaRun {
     ObjectNode body = Json.object().put("index", position).put("wait_ms", STEP_WAIT.toMillis());
     Response response = send("/steps", body.set("step", step.put("name", name)));
     if (response != null && (response.verdict() == Verdict.INVALID || response.verdict() == Verdict.DENIED)) {
-      throw Errors.SAGA_REQUEST_REJECTED.with(response.describe());
+      misuse = Errors.SAGA_REQUEST_REJECTED.with(response.describe());
+      throw misuse;
     }
 
     // A lost connection must not look like an error of the function, so the run ends for good.

@@ -116,7 +116,7 @@ final class ServedStep<I, O> {
 
     // An output that cannot be decoded would otherwise fail only the compensation, and forever.
     JsonNode value = Json.from(result);
-    Json.to(value, outputType);
+    Json.requireRestorable(result, value, outputType);
 
     byte[] output = Json.format(value);
     if (output.length > MAX_OUTPUT_BYTES) {

@@ -131,7 +131,7 @@ public final class TccAction<P> {
     }
 
     BarrierRows.Key key = transaction.guarded(() -> newKey(transaction));
-    var local = new BarrierTransaction(vow, database, name, transaction.deadline);
+    var local = new BarrierTransaction(transaction, database, name);
     var branch = new AtomicReference<Try>();
     try {
       P result = local.run(rows -> {
@@ -200,7 +200,7 @@ public final class TccAction<P> {
   private byte[] encode(P payload) {
     try {
       JsonNode value = Json.fromDeterministically(payload);
-      Json.to(value, type);
+      Json.requireRestorable(payload, value, type);
       return Json.format(value);
     } catch (IllegalArgumentException error) {
       throw Errors.BAD_OPTIONS.with(error, "use a payload that Jackson can convert to JSON and back, such as a record");

@@ -302,6 +302,15 @@ public abstract sealed class Transaction permits InitiatedTransaction, JoinedTra
     return xid;
   }
 
+  /**
+   * {@return whether this is the local transaction of a TCC try}
+   *
+   * @hidden
+   */
+  public boolean isTry() {
+    return false;
+  }
+
   /** Returns whether the coordinator will rely on a local commit. */
   boolean hasBarrierRow() {
     return false;

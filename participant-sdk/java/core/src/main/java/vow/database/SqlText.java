@@ -18,6 +18,9 @@ public final class SqlText {
   private static final List<String> QUERIES = List.of("select", "with", "show");
   /** In a query, these belong to a write or to FOR UPDATE. An insert or a merge has INTO. */
   private static final List<String> WRITING_WORDS = List.of("into", "update", "delete");
+  /** In MySQL, these commit the open transaction, unless they concern a temporary table. */
+  private static final List<String> COMMITTING = List.of("alter", "check", "create", "drop", "flush", "grant", "lock",
+      "optimize", "rename", "repair", "revoke", "truncate");
   private static final Pattern EXECUTABLE_COMMENT = Pattern.compile("/\\*[Mm]?!");
   private static final Pattern UNCERTAIN_BOUNDARY = Pattern.compile("(?i)\\\\['\"]|--\\x7f|[0-9.](for|lock)\\b");
   private static final Pattern WRITE_OR_LOCK = Pattern.compile("(?i)\\b(update|delete|share)\\b");
@@ -33,9 +36,10 @@ public final class SqlText {
    * @param control the keywords of a statement that begins or ends a transaction, or null
    * @param sessionLock a function that locks for the session, or null
    * @param isRead true if the text has only queries without a locking clause, and statements on savepoints
+   * @param commitsImplicitly true if the text has a statement before which MySQL commits a local transaction
    */
-  public record Findings(
-      CharSequence sql, String control, String sessionLock, boolean isRead, List<SavepointCommand> savepoints) {
+  public record Findings(CharSequence sql, String control, String sessionLock, boolean isRead, boolean commitsImplicitly,
+      List<SavepointCommand> savepoints) {
     /** Throws if the text is not allowed in a branch of the database. */
     public void requireAllowed(Database database) {
       if (control != null) {
@@ -60,6 +64,7 @@ public final class SqlText {
   private final List<SavepointCommand> savepoints = new ArrayList<>();
   private String sessionLock;
   private boolean isRead = true;
+  private boolean commitsImplicitly;
   /** In the body of a function that PostgreSQL opens with BEGIN ATOMIC, END closes that body. */
   private boolean isInBody;
 
@@ -81,7 +86,8 @@ public final class SqlText {
       control = text.readStart();
       text.readRestOfStatement();
     }
-    return new Findings(sql, control, text.sessionLock, text.isRead && control == null, text.savepoints);
+    boolean isRead = text.isRead && control == null;
+    return new Findings(sql, control, text.sessionLock, isRead, text.commitsImplicitly, text.savepoints);
   }
 
   /** Reads the first words of a statement, and returns them if they control the transaction. */
@@ -141,6 +147,16 @@ public final class SqlText {
   }
 
   private String readMysqlControl() {
+    if (tokens.accept("analyze")) { // MariaDB also analyzes queries.
+      commitsImplicitly |= tokens.is("table");
+      return null;
+    }
+    if (isAnyOf(COMMITTING)) {
+      tokens.advance();
+      commitsImplicitly |= !tokens.is("temporary");
+      return null;
+    }
+
     if (tokens.accept("begin")) { // With any other continuation, it opens a compound statement.
       acceptNoiseWord();
       return tokens.isAtEnd() || tokens.is(";") ? "begin" : null;

@@ -17,7 +17,7 @@ public final class Errors {
         "do not retry; look for the changes in that database, because no coordinator knows this transaction");
   public static final ErrorTemplate SHARED_BRANCH_UNREACHABLE = new ErrorTemplate("VOW-2109", "rolled_back", ROLLED_BACK, true,
         "cannot reach the shared branch on {}: {}",
-        "the transaction can be retried; if this is frequent, let the service's instances reach each other, or see `vow explain VOW-2109`");
+        "the transaction can be retried; if this is frequent, let the service's instances reach each other; if another service uses the same database, use the call mode separate; see `vow explain VOW-2109`");
   public static final ErrorTemplate NO_COORDINATOR = new ErrorTemplate("VOW-5001", "unavailable", ROLLED_BACK, true,
         "cannot run '{}': timed out waiting for the cluster's leader ({})",
         "check that the cluster is running (`vow cluster status`) and that vow.endpoints or VOW_ENDPOINTS lists its members");
@@ -120,6 +120,9 @@ public final class Errors {
   public static final ErrorTemplate CALL_WAITED_FOR_LOCK = new ErrorTemplate("VOW-5023", "rolled_back", ROLLED_BACK, true,
         "'{}' timed out waiting for a lock: {}",
         "if an earlier call of this transaction has written the same row, use the call mode `shared`, and not `separate`");
+  public static final ErrorTemplate TRY_WAITED_FOR_LOCK = new ErrorTemplate("VOW-5023", "rolled_back", ROLLED_BACK, true,
+        "the try of '{}' timed out waiting for a lock: {}",
+        "if its own transaction has written or fenced the same row, no retry helps; change that row only in the action");
   public static final ErrorTemplate STEP_UNKNOWN = new ErrorTemplate("VOW-5030", "error", ROLLED_BACK, true,
         "this process has no saga step '{}'",
         "register it with Vow.step() at startup; Vow retries automatically");
@@ -209,7 +212,7 @@ public final class Errors {
         "do not retry; find the committed branches with `vow tx show`, and let only the initiator commit");
   public static final ErrorTemplate ROLLBACK_ONLY = new ErrorTemplate("VOW-5078", "rolled_back", ROLLED_BACK, false,
         "cannot commit '{}': {}",
-        "let the failure end the transaction; catch an expected failure inside the transactional method, or run that method in a transaction of its own");
+        "let the failure end the transaction, or catch it inside the transactional method; if a called handler reports it with the status 200, describe that response with a FailurePredicate");
   public static final ErrorTemplate MESSAGE_TABLE_FAILED = new ErrorTemplate("VOW-5082", "error", ROLLED_BACK, false,
         "cannot write to {} in {}: {}",
         "check that the table exists or can be created, and that this user may write to it");

@@ -1,5 +1,7 @@
 package vow.internal;
 
+import com.fasterxml.jackson.annotation.JsonAutoDetect;
+import com.fasterxml.jackson.annotation.PropertyAccessor;
 import com.fasterxml.jackson.core.JsonGenerator;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.core.json.JsonWriteFeature;
@@ -22,6 +24,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.SortedSet;
 
@@ -30,7 +33,8 @@ public final class Json {
   private static final JsonMapper MAPPER = JsonMapper.builder()
       .findAndAddModules()
       .disable(SerializationFeature.WRITE_DATES_AS_TIMESTAMPS)
-      .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
+      .enable(SerializationFeature.WRITE_DATES_WITH_ZONE_ID)
+      .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES, DeserializationFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE)
       .enable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS, DeserializationFeature.USE_BIG_DECIMAL_FOR_FLOATS)
       .disable(JsonNodeFeature.STRIP_TRAILING_BIGDECIMAL_ZEROES)
       .build();
@@ -41,6 +45,10 @@ public final class Json {
       .enable(MapperFeature.SORT_PROPERTIES_ALPHABETICALLY)
       .addModule(new SimpleModule("sorted sets").addSerializer(Set.class, new SetSerializer()))
       .build();
+
+  /** It also sees the fields without a getter, except those that are transient or ignored. */
+  private static final ObjectMapper FIELD_MAPPER =
+      DETERMINISTIC_MAPPER.copy().setVisibility(PropertyAccessor.FIELD, JsonAutoDetect.Visibility.ANY);
 
   private static final class SetSerializer extends JsonSerializer<Object> {
     @Override
@@ -94,6 +102,29 @@ public final class Json {
   /** Converts a value like {@link #from}. Equal values have the same text in every process. */
   public static JsonNode fromDeterministically(Object value) {
     return DETERMINISTIC_MAPPER.valueToTree(value);
+  }
+
+  /**
+   * Throws IllegalArgumentException unless the JSON of a value yields an object of its class again, with all of its
+   * fields. The classes of the JDK have serializers of their own.
+   */
+  public static void requireRestorable(Object value, JsonNode json, Class<?> type) {
+    Object copy = to(json, type);
+    if (value == null || copy == null || value.getClass().getModule() == Object.class.getModule()) {
+      return;
+    }
+
+    if (!value.getClass().isInstance(copy) && !(value instanceof Iterable || value instanceof Map)) {
+      throw new IllegalArgumentException(value.getClass().getName() + " would arrive as " + copy.getClass().getName());
+    }
+    if (json.isObject() && !fieldsOf(value).equals(fieldsOf(copy))) {
+      throw new IllegalArgumentException("JSON would lose a field of " + value.getClass().getName());
+    }
+  }
+
+  /** As text, a number equals its copy even if a map has turned a long into an int. */
+  private static String fieldsOf(Object value) {
+    return FIELD_MAPPER.valueToTree(value).toString();
   }
 
   /** Throws IllegalArgumentException if the value does not fit the type. */

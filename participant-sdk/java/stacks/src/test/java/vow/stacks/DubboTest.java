@@ -13,9 +13,11 @@ import org.apache.dubbo.config.spring.context.annotation.EnableDubbo;
 import org.apache.dubbo.rpc.RpcContext;
 import org.apache.dubbo.rpc.model.FrameworkModel;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
+import vow.Vow;
 
 /** Dubbo's starter with its default settings. Each application has a framework model of its own, as in two processes. */
 public class DubboTest extends RpcTest {
@@ -54,19 +56,35 @@ public class DubboTest extends RpcTest {
     }
   }
 
+  public interface Orders {
+    String place(String item);
+  }
+
+  /** A provider that writes, and also calls another one. */
+  static class Relay extends Consumer {
+    @Bean
+    @DubboService
+    Orders orders(DataSource orders) {
+      return item -> {
+        insert(orders, item);
+        return stock.reserve(item);
+      };
+    }
+  }
+
+  @EnableDubbo(scanBasePackages = "vow.stacks.none")
+  static class Shop {
+    @DubboReference(url = "${orders.url}", timeout = 20_000)
+    Orders orders;
+  }
+
   @EnableDubbo(scanBasePackages = "vow.stacks.none")
   static class Consumer {
     @DubboReference(url = "${stock.url}", timeout = 20_000)
     Stock stock;
   }
 
-  /** The same with Dubbo's protocol on HTTP/2. */
-  public static class TripleTest extends DubboTest {
-    @Override
-    String protocol() {
-      return "tri";
-    }
-  }
+  private String[] callerSettings;
 
   String protocol() {
     return "dubbo";
@@ -74,15 +92,23 @@ public class DubboTest extends RpcTest {
 
   @BeforeEach
   void start() throws IOException {
-    int port;
-    try (var socket = new ServerSocket(0)) {
-      port = socket.getLocalPort();
-    }
+    int port = freePort();
+    service = run(serviceApplication(Provider.class).properties(listeningOn(port)));
+    callerSettings = new String[] {"--stock.url=" + urlOf(port), "--vow.call-header=" + SECRET,
+        "--vow.hosts=vow.stacks.DubboTest.Stock,vow.stacks.DubboTest.Orders"};
+    caller = run(application(Consumer.class), callerSettings);
+  }
 
-    service = run(serviceApplication(Provider.class), "--dubbo.protocol.name=" + protocol(),
-        "--dubbo.protocol.port=" + port, "--dubbo.protocol.parameters.bind.ip=127.0.0.1");
-    caller = run(application(Consumer.class), "--stock.url=" + protocol() + "://127.0.0.1:" + port,
-        "--vow.hosts=vow.stacks.DubboTest.Stock", "--vow.call-header=" + SECRET);
+  @Test
+  void providerListsItsOwnWorkBesideThatOfItsCall() throws IOException {
+    int port = freePort();
+    var relaying = application(Relay.class).properties(listeningOn(port)).properties("vow.trusted-header=" + SECRET);
+    var relay = run(relaying, callerSettings);
+
+    try (relay; var shop = run(application(Shop.class).properties("orders.url=" + urlOf(port)), callerSettings)) {
+      shop.getBean(Vow.class).run("order", () -> shop.getBean(Shop.class).orders.place("lamp"));
+    }
+    assertThat(committed(ORDERS)).containsExactly("lamp").isEqualTo(committed(STOCK));
   }
 
   @Override
@@ -93,6 +119,21 @@ public class DubboTest extends RpcTest {
   @Override
   int statusOfMissing() {
     return 422;
+  }
+
+  private String[] listeningOn(int port) {
+    return new String[] {
+      "dubbo.protocol.name=" + protocol(), "dubbo.protocol.port=" + port, "dubbo.protocol.parameters.bind.ip=127.0.0.1"};
+  }
+
+  private String urlOf(int port) {
+    return protocol() + "://127.0.0.1:" + port;
+  }
+
+  private static int freePort() throws IOException {
+    try (var socket = new ServerSocket(0)) {
+      return socket.getLocalPort();
+    }
   }
 
   private static ConfigurableApplicationContext run(SpringApplicationBuilder application, String... settings) {

@@ -17,6 +17,7 @@ import org.springframework.core.annotation.AnnotationUtils;
 import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
 import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.util.ReflectionUtils;
+import vow.SagaRun;
 import vow.Transaction;
 import vow.Vow;
 import vow.Work;
@@ -72,6 +73,8 @@ public final class EscapeGuard implements BeanPostProcessor {
     if (current != null && current.origin() != null) {
       return current.origin();
     }
+
+    SagaRun.rejectInFunction("call " + uri.getHost());
     check("the service " + uri.getHost());
     return null;
   }

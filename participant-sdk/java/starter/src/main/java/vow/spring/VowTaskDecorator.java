@@ -1,6 +1,7 @@
 package vow.spring;
 
 import org.springframework.core.task.TaskDecorator;
+import vow.SagaRun;
 import vow.Vow;
 
 /**
@@ -29,6 +30,7 @@ public final class VowTaskDecorator implements TaskDecorator {
 
   @Override
   public Runnable decorate(Runnable task) {
+    SagaRun.rejectInFunction("submit a task");
     return guard.decorate(task, vow.current().orElse(null));
   }
 }

@@ -15,6 +15,7 @@ import java.util.WeakHashMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.dao.support.PersistenceExceptionTranslator;
 import org.springframework.jdbc.support.SQLExceptionSubclassTranslator;
@@ -55,11 +56,25 @@ public final class VowTransactionManager extends AbstractPlatformTransactionMana
   /** The label of a {@code @Transactional} whose writes are meant to survive the rollback of a suspended transaction. */
   public static final String INDEPENDENT = "vow.independent";
 
+  /**
+   * An observer of one TCC try.
+   *
+   * @hidden
+   */
+  public interface TryObserver {
+    /** Runs in the transaction of the try. It throws to roll that back. */
+    void beforeCommit();
+
+    /** Runs in the caller's transaction again. */
+    void afterCommit();
+  }
+
   private final transient Vow vow;
   private final boolean rejectsRequiresNew;
   private final transient EscapeGuard guard;
   private final transient ObjectProvider<PersistenceExceptionTranslator> translators;
   private final transient List<Consumer<Transaction>> beginListeners = new CopyOnWriteArrayList<>();
+  private final transient List<Supplier<TryObserver>> tryObservers = new CopyOnWriteArrayList<>();
 
   /** For each joined request, the running method that would have had a transaction of its own without Vow. */
   private final transient Map<Transaction, TransactionStatus> outermostMethods = new ConcurrentHashMap<>();
@@ -94,8 +109,32 @@ public final class VowTransactionManager extends AbstractPlatformTransactionMana
     beginListeners.add(listener);
   }
 
+  /**
+   * Creates an observer before each try, in the scope of its caller.
+   *
+   * @hidden
+   */
+  public void observeTries(Supplier<TryObserver> factory) {
+    tryObservers.add(factory);
+  }
+
   @Override
   public <T, E extends Exception> T within(Transaction transaction, Work<T, E> work) throws E {
+    if (transaction == null || !transaction.isTry()) {
+      return runInScope(transaction, work);
+    }
+
+    List<TryObserver> observers = tryObservers.stream().map(Supplier::get).toList();
+    T result = runInScope(transaction, () -> {
+      T value = work.call();
+      observers.forEach(TryObserver::beforeCommit);
+      return value;
+    });
+    observers.forEach(TryObserver::afterCommit);
+    return result;
+  }
+
+  private <T, E extends Exception> T runInScope(Transaction transaction, Work<T, E> work) throws E {
     return guard.deliberately(() -> {
       TransactionStatus status = getTransaction(new Scope(transaction));
       T result;

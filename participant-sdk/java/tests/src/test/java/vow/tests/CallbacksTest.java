@@ -8,6 +8,7 @@ import static vow.junit.TccAssertions.assertCancelRevertsTry;
 import java.math.BigDecimal;
 import java.net.URI;
 import java.time.Duration;
+import java.time.ZonedDateTime;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -29,6 +30,17 @@ class CallbacksTest extends ShopTest {
   private static final Duration WAIT = Duration.ofSeconds(30);
 
   record Line(String item, BigDecimal price) {}
+
+  static class Parcel {
+    public String label = "fragile";
+    private int weight; // It has no getter.
+
+    Parcel() {}
+
+    Parcel(int weight) {
+      this.weight = weight;
+    }
+  }
 
   /** Each test registers its own callbacks in the shared application. */
   private final String name = UUID.randomUUID().toString();
@@ -73,6 +85,61 @@ class CallbacksTest extends ShopTest {
       savepoint.rollback();
     });
     assertThatThrownBy(() -> reserve.call("lamp")).hasMessageContaining("no transaction is active");
+  }
+
+  @Test
+  void callerSeesTheEntityAsItsTryHasLeftIt() throws Exception {
+    insert("lamp");
+    TccAction<Integer> add = vow.action("orders", name, Integer.class)
+        .onTry(count -> entities.find(Item.class, "lamp").quantity += count)
+        .onCancel(count -> entities.find(Item.class, "lamp").quantity -= count)
+        .register();
+
+    methods.distributed(() -> {
+      Item lamp = entities.find(Item.class, "lamp");
+      add.call(3);
+      lamp.quantity += 10;
+    });
+    assertThatThrownBy(() -> methods.distributed(() -> {
+      entities.find(Item.class, "lamp").quantity += 10;
+      add.call(3);
+    })).hasMessageContaining("which its caller has changed");
+    assertThat(ORDERS.queryForObject("select quantity from item", Integer.class)).isEqualTo(13);
+  }
+
+  @Test
+  void payloadArrivesUnchangedOrFails() throws Exception {
+    var time = ZonedDateTime.parse("2027-03-01T00:30+09:00[Asia/Tokyo]");
+    TccAction<ZonedDateTime> timed = vow.action("orders", name, ZonedDateTime.class)
+        .onTry(received -> assertThat(received.toString()).isEqualTo(time.toString()))
+        .onCancel(received -> {})
+        .register();
+    TccAction<Parcel> ship =
+        vow.action("orders", name + "2", Parcel.class).onTry(parcel -> {}).onCancel(parcel -> {}).register();
+
+    methods.distributed(() -> timed.call(time));
+    methods.distributed(() -> ship.call(new Parcel(0)));
+    assertFails("would lose a field", () -> ship.call(new Parcel(3)));
+    assertFails("would arrive as", () -> ship.call(new Parcel(0) {}));
+  }
+
+  @Test
+  void tryCannotCallAServiceOrCommitByItself() {
+    URI service = uri("/handlers/", () -> ResponseEntity.ok().build());
+    TccAction<Boolean> careless = vow.action("orders", name, Boolean.class)
+        .onTry(calls -> {
+          if (calls) {
+            post(service);
+          }
+          jdbc.execute("create table if not exists item (name int)");
+        })
+        .onCancel(calls -> {})
+        .register();
+
+    assertFails("TCC callback", () -> careless.call(true));
+    if (!Servers.IS_POSTGRES) {
+      assertFails("would commit", () -> careless.call(false));
+    }
   }
 
   @Test

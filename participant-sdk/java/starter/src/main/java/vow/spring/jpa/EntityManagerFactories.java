@@ -37,7 +37,10 @@ record EntityManagerFactories(ConfigurableListableBeanFactory beans, DataSources
       dataSources.rejectOrm(factory.getDataSource());
       factory.setJtaDataSource(factory.getDataSource());
       factory.getJpaPropertyMap().put(PLATFORM, new Platform(beans.getBean(Vow.class).jta()));
-      beans.getBean(VowTransactionManager.class).onBegin(transaction -> join(factory.getObject(), transaction));
+
+      VowTransactionManager manager = beans.getBean(VowTransactionManager.class);
+      manager.onBegin(transaction -> join(factory.getObject(), transaction));
+      manager.observeTries(() -> new StaleEntities(factory.getObject()));
     } else if (DefaultManager.isAutoConfigured(beans, name)
         && beans.isTypeMatch(DefaultManager.NAME, VowTransactionManager.class)) {
       throw Errors.BAD_OPTIONS.with("Spring Boot's JPA uses an exempt data source, which Vow's manager does not flush",

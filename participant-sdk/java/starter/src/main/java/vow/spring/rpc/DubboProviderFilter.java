@@ -6,6 +6,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.function.Predicate;
 import org.apache.dubbo.common.extension.Activate;
+import org.apache.dubbo.rpc.AppResponse;
 import org.apache.dubbo.rpc.AsyncRpcResult;
 import org.apache.dubbo.rpc.Filter;
 import org.apache.dubbo.rpc.Invocation;
@@ -45,7 +46,20 @@ public final class DubboProviderFilter implements Filter {
     } catch (Exception error) {
       ReflectionUtils.rethrowRuntimeException(error);
     }
-    return exchange.response();
+
+    Result response = exchange.response();
+    boolean isTriple = "tri".equals(invoker.getUrl().getProtocol());
+    return isTriple && response.hasException() ? reportedLater(response, invocation) : response;
+  }
+
+  /** Triple drops the attachments of a failure that is known immediately, but sends those of one that it awaits. */
+  private static Result reportedLater(Result failure, Invocation invocation) {
+    return new AsyncRpcResult(failure.thenApply(AppResponse.class::cast), invocation) {
+      @Override
+      public boolean hasException() {
+        return false;
+      }
+    };
   }
 
   /** Removes the SDK's attachments, which Dubbo would pass on with every call that the handler makes. */
@@ -83,6 +97,10 @@ public final class DubboProviderFilter implements Filter {
     @Override
     public int handle() {
       result = invoker.invoke(invocation);
+
+      // Dubbo would copy the attachments of the handler's last call over those of this response.
+      RpcContext.getClientResponseContext().getObjectAttachments().keySet().removeIf(name -> name.startsWith("vow-"));
+
       if (result instanceof AsyncRpcResult pending && !pending.getResponseFuture().isDone()) {
         throw rejectAsynchronous(beans.vow(), name());
       }
