@@ -539,6 +539,31 @@ for (const database of databases) {
       assert.deepEqual(await database.names(), []);
     });
 
+    test("an entity of MikroORM from before a try cannot erase it", async (context) => {
+      const { item, orm } = await newMikroOrm(database);
+      context.after(() => stopWorker().then(() => orm.close()));
+      await database.insert("a");
+
+      const change = (count: number) => async () =>
+        void ((await orm.em.findOneOrFail(item, { name: "a" })).quantity += count);
+      const add = defineAction(database.resource, "add", { try: change(3), cancel: change(-3) });
+      const order = async (refreshes: boolean) => {
+        const manager = orm.em.fork();
+        const loaded = await manager.findOneOrFail(item, { name: "a" });
+        await add(null);
+        (refreshes ? (await manager.refresh(loaded))! : loaded).quantity += 10;
+        await manager.flush();
+      };
+
+      await rejectsWith(
+        5004,
+        /a try has changed it/,
+        transaction("test", () => order(false)),
+      );
+      await transaction("test", () => order(true));
+      assert.deepEqual(await database.inspect("select quantity from item"), [{ quantity: 14 }]);
+    });
+
     test("MikroORM's subscribers learn the real outcome", async (context) => {
       const seen: unknown[] = [];
       const subscriber = {

@@ -52,6 +52,8 @@ const LOCK_STRENGTHS = words("update share no key");
 
 /** In MySQL, these commit the open transaction, unless they concern a temporary table. */
 const COMMITTING = words("alter check create drop flush grant lock optimize rename repair revoke truncate");
+/** MariaDB also analyzes queries. */
+const ANALYZED_TABLES = words("table tables local no_write_to_binlog");
 
 /** The kinds that a script takes from any of its statements, if none of them has a more specific one. */
 const GENERAL_KINDS = ["other", "call", "release", "read"];
@@ -90,9 +92,8 @@ export function looksLikeRead(script: Script): boolean {
 
 /** Returns whether MySQL commits a local transaction before one of these statements. */
 export function commitsImplicitly(sql: string): boolean {
-  return splitStatements(sql, "mysql").some(
-    ([first = "", second]) =>
-      (COMMITTING.has(first) && second !== "temporary") || (first === "analyze" && second === "table"),
+  return splitStatements(sql, "mysql").some(([first = "", second = ""]) =>
+    first === "analyze" ? ANALYZED_TABLES.has(second) : COMMITTING.has(first) && second !== "temporary",
   );
 }
 

@@ -1,7 +1,8 @@
 // Enlists MikroORM 6, which runs its statements through Knex.
 import { AsyncLocalStorage } from "node:async_hooks";
+import { isDeepStrictEqual } from "node:util";
 
-import { type EntityManager, TransactionContext } from "@mikro-orm/core";
+import { type ChangeSet, type EntityManager, TransactionContext } from "@mikro-orm/core";
 
 import { errors } from "../catalog.js";
 import type { EnlistOptions } from "../drivers/pools.js";
@@ -64,6 +65,7 @@ export function enlistMikroOrm<Orm extends { em: { getDriver(): unknown } }>(
   primary.commit = (context, broadcaster, ...rest) => commit(context, broadcaster && delayed(broadcaster), ...rest);
 
   isolateCallbacks(name, orm.em as unknown as EntityManager);
+  rejectStaleWrites(orm.em as unknown as EntityManager);
   return orm;
 }
 
@@ -93,6 +95,40 @@ function isolateCallbacks(name: string, root: EntityManager): void {
         throw transaction.fail(
           errors.badOptions(message, "use orm.em in the callback, and pass IDs instead of entities"),
         );
+      }
+    },
+  });
+}
+
+/** Rejects the update of an entity that was loaded before a try changed it, because that would erase the try's work. */
+function rejectStaleWrites(root: EntityManager): void {
+  /** For each transaction, the values that its tries have replaced, by entity and property. */
+  const replaced = new WeakMap<object, Map<string, unknown>>();
+
+  const changedProperties = (changes: ChangeSet<object>) =>
+    Object.keys(changes.payload).map((property) => ({
+      key: `${changes.name} ${changes.getSerializedPrimaryKey()}.${property}`,
+      loaded: Reflect.get(changes.originalEntity ?? {}, property) as unknown,
+    }));
+
+  root.getEventManager().registerSubscriber({
+    beforeUpdate({ changeSet }) {
+      const transaction = contextTransaction();
+      if (!transaction) {
+        return;
+      }
+
+      const owner = transaction.caller ?? transaction;
+      const values = replaced.get(owner) ?? new Map<string, unknown>();
+      replaced.set(owner, values);
+
+      for (const { key, loaded } of changedProperties(changeSet!)) {
+        if (transaction.isTry) {
+          values.set(key, values.has(key) ? values.get(key) : loaded);
+        } else if (values.has(key) && isDeepStrictEqual(values.get(key), loaded)) {
+          const message = `cannot update ${key}: a try has changed it since the entity was loaded`;
+          throw transaction.fail(errors.badOptions(message, "call em.refresh() after the try"));
+        }
       }
     },
   });

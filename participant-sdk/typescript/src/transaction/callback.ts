@@ -53,17 +53,12 @@ export class BarrierTransaction extends CallbackTransaction {
   /** True if the latest transient error was a lock timeout. */
   hasTimedOutOnLock = false;
 
-  /** Only a try has a `caller`. */
   constructor(
     name: string,
     database: Database,
-    private readonly caller?: BaseTransaction,
+    override readonly caller: BaseTransaction | undefined = undefined,
   ) {
     super(name, database, caller?.deadline);
-  }
-
-  override get isTry(): boolean {
-    return this.caller !== undefined;
   }
 
   /** Runs the body, and commits unless it throws. An error of the SDK replaces that of the body. */

@@ -85,6 +85,9 @@ export abstract class BaseTransaction implements Transaction, Owner {
   #obstacle: VowError | undefined;
   #isolation: Isolation | undefined;
   #timeout: AbortController | undefined;
+  /** If this is the local transaction of a try, the transaction that has called the action. */
+  readonly caller: BaseTransaction | undefined = undefined;
+
   readonly #branches = new Map<string, Branch>();
   readonly #running: string[] = [];
 
@@ -111,7 +114,7 @@ export abstract class BaseTransaction implements Transaction, Owner {
   }
 
   get isTry(): boolean {
-    return false;
+    return this.caller !== undefined;
   }
 
   /** The branches that have had a statement. */

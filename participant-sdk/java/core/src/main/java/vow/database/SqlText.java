@@ -21,6 +21,7 @@ public final class SqlText {
   /** In MySQL, these commit the open transaction, unless they concern a temporary table. */
   private static final List<String> COMMITTING = List.of("alter", "check", "create", "drop", "flush", "grant", "lock",
       "optimize", "rename", "repair", "revoke", "truncate");
+  private static final List<String> ANALYZED_TABLES = List.of("table", "tables", "local", "no_write_to_binlog");
   private static final Pattern EXECUTABLE_COMMENT = Pattern.compile("/\\*[Mm]?!");
   private static final Pattern UNCERTAIN_BOUNDARY = Pattern.compile("(?i)\\\\['\"]|--\\x7f|[0-9.](for|lock)\\b");
   private static final Pattern WRITE_OR_LOCK = Pattern.compile("(?i)\\b(update|delete|share)\\b");
@@ -148,7 +149,7 @@ public final class SqlText {
 
   private String readMysqlControl() {
     if (tokens.accept("analyze")) { // MariaDB also analyzes queries.
-      commitsImplicitly |= tokens.is("table");
+      commitsImplicitly |= isAnyOf(ANALYZED_TABLES);
       return null;
     }
     if (isAnyOf(COMMITTING)) {

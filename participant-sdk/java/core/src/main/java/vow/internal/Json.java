@@ -43,20 +43,27 @@ public final class Json {
   private static final ObjectMapper DETERMINISTIC_MAPPER = MAPPER.rebuild()
       .enable(SerializationFeature.ORDER_MAP_ENTRIES_BY_KEYS)
       .enable(MapperFeature.SORT_PROPERTIES_ALPHABETICALLY)
-      .addModule(new SimpleModule("sorted sets").addSerializer(Set.class, new SetSerializer()))
+      .addModule(new SimpleModule("sorted sets").addSerializer(Set.class, new SetSerializer(true)))
       .build();
 
   /** It also sees the fields without a getter, except those that are transient or ignored. */
-  private static final ObjectMapper FIELD_MAPPER =
-      DETERMINISTIC_MAPPER.copy().setVisibility(PropertyAccessor.FIELD, JsonAutoDetect.Visibility.ANY);
+  private static final ObjectMapper FIELD_MAPPER = DETERMINISTIC_MAPPER.copy()
+      .setVisibility(PropertyAccessor.FIELD, JsonAutoDetect.Visibility.ANY)
+      .registerModule(new SimpleModule("unordered sets").addSerializer(Set.class, new SetSerializer(false)));
 
   private static final class SetSerializer extends JsonSerializer<Object> {
+    private final boolean keepsOrder; // of a set that has one
+
+    SetSerializer(boolean keepsOrder) {
+      this.keepsOrder = keepsOrder;
+    }
+
     @Override
     public void serialize(Object set, JsonGenerator output, SerializerProvider provider) throws IOException {
       List<JsonNode> elements = new ArrayList<>();
       ((Set<?>) set).forEach(element -> elements.add(fromDeterministically(element)));
 
-      if (!(set instanceof LinkedHashSet || set instanceof SortedSet)) {
+      if (!keepsOrder || !(set instanceof LinkedHashSet || set instanceof SortedSet)) {
         elements.sort(Comparator.comparing(JsonNode::toString));
       }
       provider.defaultSerializeValue(elements, output);
@@ -117,7 +124,7 @@ public final class Json {
     if (!value.getClass().isInstance(copy) && !(value instanceof Iterable || value instanceof Map)) {
       throw new IllegalArgumentException(value.getClass().getName() + " would arrive as " + copy.getClass().getName());
     }
-    if (json.isObject() && !fieldsOf(value).equals(fieldsOf(copy))) {
+    if (json.isContainerNode() && !fieldsOf(value).equals(fieldsOf(copy))) {
       throw new IllegalArgumentException("JSON would lose a field of " + value.getClass().getName());
     }
   }

@@ -62,10 +62,10 @@ public final class VowTransactionManager extends AbstractPlatformTransactionMana
    * @hidden
    */
   public interface TryObserver {
-    /** Runs in the transaction of the try. It throws to roll that back. */
+    /** Runs in the transaction of the try. */
     void beforeCommit();
 
-    /** Runs in the caller's transaction again. */
+    /** Runs in the caller's transaction again. It throws to fail that. */
     void afterCommit();
   }
 

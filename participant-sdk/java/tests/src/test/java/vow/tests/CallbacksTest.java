@@ -10,6 +10,8 @@ import java.net.URI;
 import java.time.Duration;
 import java.time.ZonedDateTime;
 import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
@@ -33,6 +35,7 @@ class CallbacksTest extends ShopTest {
 
   static class Parcel {
     public String label = "fragile";
+    public Set<Integer> stops = new TreeSet<>(List.of(2, 10));
     private int weight; // It has no getter.
 
     Parcel() {}
@@ -103,8 +106,18 @@ class CallbacksTest extends ShopTest {
     assertThatThrownBy(() -> methods.distributed(() -> {
       entities.find(Item.class, "lamp").quantity += 10;
       add.call(3);
-    })).hasMessageContaining("which its caller has changed");
-    assertThat(ORDERS.queryForObject("select quantity from item", Integer.class)).isEqualTo(13);
+    })).hasMessageContaining("its caller's entity would overwrite");
+
+    // A try that changes nothing leaves the caller's pending and flushed changes alone.
+    methods.distributed(() -> {
+      Item lamp = entities.find(Item.class, "lamp");
+      lamp.quantity += 100;
+      add.call(0);
+      entities.flush();
+      add.call(0);
+      lamp.quantity += 1000;
+    });
+    assertThat(ORDERS.queryForObject("select quantity from item", Integer.class)).isEqualTo(1113);
   }
 
   @Test
