@@ -151,7 +151,7 @@ class Worker {
   private Object takeStep(SagaRun saga, JsonNode element) {
     String name = element.get("name").asText();
     if (element.has("record")) {
-      return saga.record(name, UUID.class, UUID::randomUUID);
+      return saga.record(name, String.class, () -> UUID.randomUUID().toString());
     }
     if (element.has("timeout_ms")) {
       Duration timeout = Duration.ofMillis(element.get("timeout_ms").asLong());
