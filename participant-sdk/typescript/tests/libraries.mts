@@ -86,8 +86,9 @@ function drizzleAccess(db: Omit<ReturnType<typeof drizzlePostgres>, "$client">, 
   };
 }
 
+// After eight lost connections, version 3 would wait for up to 20 s before it reconnects.
 const newPostgresJs = (version: unknown) =>
-  enlistPostgresJs(orders.resource, version as typeof postgres)(orders.url, { max: POOL_SIZE });
+  enlistPostgresJs(orders.resource, version as typeof postgres)(orders.url, { max: POOL_SIZE, backoff: () => 0 });
 
 function postgresJs(version: unknown): Library {
   const access = (sql: postgres.Sql): Access => ({
@@ -98,13 +99,13 @@ function postgresJs(version: unknown): Library {
 
   return async () => {
     const sql = newPostgresJs(version);
-    return { ...access(sql), close: () => sql.end() };
+    return { ...access(sql), close: () => sql.end({ timeout: 1 }) };
   };
 }
 
 const drizzleOnPostgresJs: Library = async () => {
   const client = newPostgresJs(postgres3);
-  return { ...drizzleAccess(drizzlePostgresJs({ client }) as never), close: () => client.end() };
+  return { ...drizzleAccess(drizzlePostgresJs({ client }) as never), close: () => client.end({ timeout: 1 }) };
 };
 
 const kysely: Library = async ({ type }) => {

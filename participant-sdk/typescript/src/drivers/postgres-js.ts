@@ -1,4 +1,5 @@
 // Runs branches on reserved connections of postgres.js, in its versions 3 and 4.
+import { outside } from "../context.js";
 import type { Connection, Result } from "../database/branch.js";
 import { ignore, settlesWithin } from "../time.js";
 import { type EnlistOptions, withResponseTimeout } from "./pools.js";
@@ -64,7 +65,8 @@ interface Lease {
   send: Handler;
   isClosed(): boolean;
   release(): void;
-  destroy(error: Error): void;
+  /** `running` is the latest query. */
+  destroy(error: Error, running?: Promise<unknown>): void;
 }
 
 /** The latest notice by which the server has reported success although no standby has the transaction. */
@@ -114,21 +116,17 @@ async function reserveInVersion3(sql: Sql, retries = sql.options.max): Promise<L
     internal.onclose = () => (isClosed = true);
     return false;
   };
-  const probe = () => {
-    const send = (query: Query) => (isClosed ? query.reject(undefined) : internal!.execute!(query));
-    return Object.assign(sql.unsafe(PROBE), { handler: send }).catch(ignore);
-  };
 
   // The pool takes the connection back at the end of a query.
   const release = () => {
-    if (internal && !isClosed) {
-      internal.reserved = internal.onclose = null;
-      void probe();
-    }
+    internal!.reserved = internal!.onclose = null;
+    void outside(() => Object.assign(sql.unsafe(PROBE), { handler: internal!.execute }).catch(ignore));
   };
 
-  // The pool's end() would wait forever for a connection that was closed during a query.
-  const destroy = () => void settlesWithin(CANCEL_TIMEOUT_MS, probe()).then(() => isClosed || internal!.terminate!());
+  // The pool's end() would wait forever for a connection that was closed during a query. No further query may probe for
+  // that query's end: on a failing socket, it would stay queued, and receive a response of the next connection.
+  const destroy = (_error: unknown, running: Promise<unknown> = Promise.resolve()) =>
+    void settlesWithin(CANCEL_TIMEOUT_MS, running).then(() => isClosed || internal?.terminate!());
 
   try {
     const { state } = await sql.unsafe(PROBE, [], { onexecute });
@@ -137,7 +135,7 @@ async function reserveInVersion3(sql: Sql, retries = sql.options.max): Promise<L
     }
     return { state, internal, send: internal.execute!, isClosed: () => isClosed, release, destroy };
   } catch (error) {
-    release();
+    destroy(error);
 
     // After it has reconnected, a connection repeats the error that has closed it.
     if (!internal && retries > 0 && (error as { code?: string }).code === "57P01") {
@@ -152,6 +150,7 @@ export class ReservedConnection implements Connection {
   readonly native: object;
 
   #running: Query | undefined;
+  #interrupt: (error: Error) => void = ignore;
   #isDestroyed = false;
   #hasFailed = false;
 
@@ -215,9 +214,9 @@ export class ReservedConnection implements Connection {
   /** The pool takes a closed connection back by itself, and version 3 may have lent it again. */
   destroy(error = new Error("the connection is closed")): void {
     if (!this.#isDestroyed && !this.lease.isClosed()) {
-      this.lease.destroy(error);
+      this.lease.destroy(error, this.#running);
     }
-    this.#running?.reject(error);
+    this.#interrupt(error);
     this.#isDestroyed = true;
   }
 
@@ -228,7 +227,10 @@ export class ReservedConnection implements Connection {
 
     this.#running = query;
     try {
-      return await query;
+      return await new Promise((resolve, reject) => {
+        this.#interrupt = reject;
+        query.then(resolve, reject);
+      });
     } catch (error) {
       const { code, syscall } = error as { code?: string; syscall?: string };
       this.#hasFailed ||= Boolean(syscall) || String(code).startsWith("CONNECTION_");
