@@ -1,5 +1,6 @@
 // TCC, sagas as code and named locks, with their test helpers. The conformance runner has the faults.
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { after, describe, test } from "node:test";
 
 import { context as traceContext, trace } from "@opentelemetry/api";
@@ -109,14 +110,27 @@ for (const database of databases) {
       const step = vow.defineStep(resource, "traced", { execute: noteTrace, compensate: ignore });
       const saga = vow.defineSaga(`traced-${resource}`, (run) => run.step("only", step, null));
 
-      // The worker can inherit the trace of the request that opens its session, so only the second request proves anything.
-      for (const request of ["first", "second"]) {
-        await tracer.startActiveSpan(request, async (span) => {
-          await transaction("test", () => action(null));
-          await saga.waitFor(await saga.start(null), WAIT_MS);
-          assert.deepEqual(traceIds.splice(0), Array(2).fill(span.spanContext().traceId));
-        });
-      }
+      await tracer.startActiveSpan("request", async (span) => {
+        await transaction("test", () => action(null));
+        await saga.waitFor(await saga.start(null), WAIT_MS);
+        assert.deepEqual(traceIds, Array(2).fill(span.spanContext().traceId));
+      });
+    });
+
+    test("a confirm does not inherit the context of the request that has opened the session", async () => {
+      const tenant = new AsyncLocalStorage<string>();
+      const tenants: unknown[] = [];
+      const confirm = () => void tenants.push(tenant.getStore());
+      const action = vow.defineAction(resource, "tenant", { try: ignore, confirm, cancel: ignore });
+
+      await vow.stopWorker();
+      await tenant.run("first", async () => {
+        vow.defineStep(resource, "late", { execute: ignore, compensate: ignore });
+        await transaction("test", () => action(null));
+      });
+      await tenant.run("second", () => transaction("test", () => action(null)));
+
+      assert.deepEqual(tenants, [undefined, undefined]);
     });
 
     test("a fence rejects an earlier holder of the lock", async () => {

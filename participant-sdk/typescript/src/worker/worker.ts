@@ -1,6 +1,7 @@
 // The session through which this process serves its TCC actions, saga steps and sagas. It exists only if the application
 // has defined any. A session's lists cannot change, so each definition replaces it. That would lose the shared branches,
 // which therefore have a session of their own.
+import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { errors } from "../catalog.js";
@@ -86,6 +87,8 @@ class Worker {
   /** The running steps and TCC callbacks. The coordinator repeats the command of a slow one. */
   readonly #running = new Map<string, Promise<unknown>>();
   readonly #acceptingClients = new WeakSet<Client>();
+  /** Any request may open the session. The callbacks of other requests must not inherit its trace, tenant or user. */
+  readonly #inStartupContext = outside(() => AsyncLocalStorage.snapshot());
   #opening: Promise<void> | undefined;
   #isAnnounced = true;
   #isMaintained = false;
@@ -118,7 +121,7 @@ class Worker {
   maintain(delayMs = 0): void {
     if (!this.#isMaintained) {
       this.#isMaintained = true;
-      void outside(() => this.#reopen(delayMs));
+      void this.#inStartupContext(() => this.#reopen(delayMs));
     }
   }
 
@@ -192,7 +195,8 @@ class Worker {
 
   /** Makes one attempt, or joins the one that is running. */
   #open(): Promise<void> {
-    return (this.#opening ??= outside(() => this.#replaceSession()).finally(() => (this.#opening = undefined)));
+    this.#opening ??= this.#inStartupContext(() => this.#replaceSession()).finally(() => (this.#opening = undefined));
+    return this.#opening;
   }
 
   async #replaceSession(): Promise<void> {
