@@ -56,7 +56,8 @@
 #   messages    postgres, mysql and mariadb, at a rate of 10; each commit publishes at least 40 messages
 #   snapshots   postgres and mysql, at a rate of 20; always includes Java
 #   disaster    a rate of 20; needs at least four services
-#   upgrade     a rate of 30, a --max-pause of 3 for each replaced node, and no database failovers; lasts until its last step
+#   upgrade     3 callers at a rate of 30, a --max-pause of 3 for each replaced node, and no database failovers; lasts until
+#               its last step
 #   amplify     no SDKs or databases, and 2 callers at a rate of 40; no faults unless it is given --faults leader_kill
 #
 # `./dev chaos report` writes the results of the verification's runs into docs/concepts/fault-testing.md.

@@ -77,7 +77,8 @@ class Visibility:
 
     def _connection(self, service):
         """Returns a connection to the current primary that bypasses the address, on which a query could hang."""
-        primary = service.database.server.primary
+        server = service.database.server
+        primary = getattr(server, "primary", server)  # A server without a standby has no such member.
         port, connection = self._connections.get(service, (None, None))
         if port == primary.port:
             return connection

@@ -23,24 +23,30 @@ XA_ONLY_SDKS = {replace(sdk, has_callbacks=False): sdk for sdk in (JAVA, TYPESCR
 
 FAULT_NAMES = ("service_kill", "service_pause", "leader_kill", "relay_kill", "restart")
 PUBLISHING_SHARE = 0.2
+RESPONSIVE_SECONDS = 1
 
 
 class Upgrade(Messages):
     """Each service has two processes, so that two releases can share its database. One fault follows each step."""
 
-    defaults = {"rate": 30, "max_pause": 3, "seconds": 0, "faults": [fault for fault in FAULTS if fault.name in FAULT_NAMES]}
+    # Each caller starts two operations per second even if none ends. Six callers can exceed what two cores complete, and
+    # `pauses` would then measure the queue instead of the replacement.
+    defaults = {"callers": 3, "rate": 30, "max_pause": 3, "seconds": 0,
+                "faults": [fault for fault in FAULTS if fault.name in FAULT_NAMES]}
+    has_standbys = False  # No database fails over.
     vow = PREVIOUS_VOW
     relay_command = (PREVIOUS_VOW, "agent")
     has_rabbitmq = False  # The previous release lacks this sink.
 
     def __init__(self, sandbox, options):
+        self._seed = options.seed
         super().__init__(sandbox, options)
         self.checkers += (self.pauses,)
         self._cluster = self.system.cluster
         self._previous_version = supported_version(PREVIOUS_VOW)
         self._backup = sandbox.directory() / "backup"
         self._pauses = []  # for each replaced node: a description, the longest pause of all commits, that of one SDK, and its name
-        self._last_commits = {}  # the time of each SDK's latest distributed commit
+        self._last_turns = {}  # the time at which each SDK was last chosen for a distributed operation
 
         for service in self._services:
             self._add_process(service, service.sdk)
@@ -86,33 +92,40 @@ class Upgrade(Messages):
         yield self._replace_processes(self._services, CURRENT_SDKS)
         self._restore_backup()
 
+    def _admit(self, cluster):
+        """The services scan at the SDKs' default interval. The rapid scans of so many processes would overload two cores."""
+        return super()._admit(cluster) | {"BANK_RECOVERY_MS": "5000"}
+
     def _place(self, sdks, servers):
-        return [(PREVIOUS_SDKS[sdk], server) for server in servers for sdk in sdks]
+        """Returns two services for each server that the agents serve, and one for each other. The seed rotates the SDKs.
+
+        After a leader change, all processes reconnect and scan at once. With every SDK on every server, that alone can
+        occupy two cores for seconds.
+        """
+        rotation = itertools.islice(itertools.cycle(sdks), self._seed % len(sdks), None)
+        return [(PREVIOUS_SDKS[next(rotation)], server) for server in servers + self.system.agent_servers()]
 
     def _choose_participants(self, chooser, services):
-        """Includes the SDK that has gone longest without a distributed commit.
+        """Includes the SDK that has gone longest without a distributed operation.
 
         Java and TypeScript have few processes. A purely random choice would leave them idle for seconds, and the checker
         `pauses` cannot tell an SDK that had no work from one that could not commit.
         """
-        while True:
-            sdks = [process.sdk for service in services for process in self._processes_of(service)]
-            most_overdue = min(sdks, key=lambda sdk: self._last_commits.get(sdk, 0))
+        sdks = [process.sdk for service in services for process in self._processes_of(service)]
+        most_overdue = min(sdks, key=lambda sdk: self._last_turns.get(sdk, 0))
 
+        while True:
             chosen = super()._choose_participants(chooser, services)
             processes = [chooser.choice(self._processes_of(service)) for service in chosen]
             if any(process.sdk == most_overdue for process in processes):
-                return processes
+                break
+
+        if len(processes) > 1:
+            self._last_turns.update({process.sdk: time.monotonic() for process in processes})
+        return processes
 
     def _processes_of(self, service):
         return [service, *self.system.further_processes[service]]
-
-    def _run(self, send, transfer, fails):
-        outcome = super()._run(send, transfer, fails)
-        if outcome == "committed" and len(transfer.programs) > 1:
-            for process in transfer.programs:
-                self._last_commits[process.sdk] = time.monotonic()
-        return outcome
 
     def _add_process(self, service, sdk):
         process = Program(self.system.sandbox, sdk, self._cluster, service.database, self._environment, is_proxied=False)
@@ -134,6 +147,8 @@ class Upgrade(Messages):
         return self._cluster.get("/v1/cluster/versions")["cluster_version"]
 
     def _replace_node(self, node, vow):
+        wait_until("the backlog of the previous fault is gone", self._is_responsive)
+
         role = "leader" if node.is_leader() else "follower"
         description = f"the replacement of the {role} {node.name} with the {release_of(vow)} release"
         self._history.report(description)
@@ -147,6 +162,9 @@ class Upgrade(Messages):
 
         self._await_commits("node_replacement", description, start)
         self._pauses.append((description, *self._longest_pauses(start)))
+
+    def _is_responsive(self):
+        return all(operation.end - operation.start < RESPONSIVE_SECONDS for operation in self._history.operations[-10:])
 
     def _longest_pauses(self, start):
         """Returns the longest time since `start` without a distributed commit, that without one of some SDK, and that SDK."""
