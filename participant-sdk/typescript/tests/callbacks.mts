@@ -121,13 +121,11 @@ for (const database of databases) {
       const tenant = new AsyncLocalStorage<string>();
       const tenants: unknown[] = [];
       const confirm = () => void tenants.push(tenant.getStore());
-      const action = vow.defineAction(resource, "tenant", { try: ignore, confirm, cancel: ignore });
 
-      await vow.stopWorker();
-      await tenant.run("first", async () => {
-        vow.defineStep(resource, "late", { execute: ignore, compensate: ignore });
-        await transaction("test", () => action(null));
-      });
+      const action = tenant.run("first", () =>
+        vow.defineAction(resource, "tenant", { try: ignore, confirm, cancel: ignore }),
+      );
+      await tenant.run("first", () => transaction("test", () => action(null)));
       await tenant.run("second", () => transaction("test", () => action(null)));
 
       assert.deepEqual(tenants, [undefined, undefined]);
