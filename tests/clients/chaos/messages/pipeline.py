@@ -67,12 +67,13 @@ class Pipeline:
             relay.configure(self._urls(), *self._routes)
             relay.start()
 
-    def replace_with_agent(self, relay, served, vow):
-        """Restarts a relay from the binary `vow`, as an agent that also serves some of the resources."""
+    def replace_with_agent(self, relay, vow):
+        """Restarts a relay from the binary `vow`, as an agent that also serves the resources."""
         self.kill(relay)
-        databases = {name: {"url": url, "serve": name in served} for name, url in self._urls().items()}
+        databases = {name: {"url": url, "serve": True} for name, url in self._urls().items()}
         relay.configure(databases, *self._routes)
         relay.deploy((vow, "agent"))
+        relay.wait_until_serving()
 
     def busiest_relay(self):
         """Returns the relay that is active for most databases, once all of them deliver."""

@@ -33,8 +33,7 @@ class Messages(Bank):
         self._by_id = {}
         self._published = self._arrived = None
 
-        # The checker `early` needs a database server.
-        self._publishers = [service for service in self._services if service.database.server.name != "sqlite"]
+        self._publishers = self._choose_publishers()
         for service in self._publishers:
             create_tables(service.database)
         self._pipeline = Pipeline(sandbox, self.system.cluster, self._publishers, self._environment,
@@ -62,6 +61,10 @@ class Messages(Bank):
 
         fails = chooser.random() < 0.1
         return Operation(kind, services, modes, functools.partial(self._run, send, transfer, fails))
+
+    def _choose_publishers(self):
+        """Leaves out SQLite, because the checker `early` needs a database server."""
+        return [service for service in self._services if service.database.server.name != "sqlite"]
 
     def _place(self, sdks, servers):
         """Uses each SDK and server once, because nine outboxes would saturate two cores.

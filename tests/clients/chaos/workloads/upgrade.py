@@ -51,7 +51,7 @@ class Upgrade(Messages):
         for service in self._services:
             self._add_process(service, service.sdk)
         for relay in self._pipeline.relays:
-            self._serve(relay, PREVIOUS_VOW)
+            self._pipeline.replace_with_agent(relay, PREVIOUS_VOW)
 
     def next_operation(self, chooser):
         workload = Messages if chooser.random() < PUBLISHING_SHARE else Bank
@@ -97,13 +97,20 @@ class Upgrade(Messages):
         return super()._admit(cluster) | {"BANK_RECOVERY_MS": "5000"}
 
     def _place(self, sdks, servers):
-        """Returns two services for each server that the agents serve, and one for each other. The seed rotates the SDKs.
+        """Returns two services each for PostgreSQL and MySQL, and one for each other server. The seed rotates the SDKs.
 
         After a leader change, all processes reconnect and scan at once. With every SDK on every server, that alone can
         occupy two cores for seconds.
         """
         rotation = itertools.islice(itertools.cycle(sdks), self._seed % len(sdks), None)
         return [(PREVIOUS_SDKS[next(rotation)], server) for server in servers + self.system.agent_servers()]
+
+    def _choose_publishers(self):
+        """Returns the services that the agents relay and serve.
+
+        A relay polls an active outbox every 10 ms for each sink, so further outboxes would occupy all idle CPU time.
+        """
+        return [self.system.services_on(server)[0] for server in self.system.agent_servers()]
 
     def _choose_participants(self, chooser, services):
         """Includes the SDK that has gone longest without a distributed operation.
@@ -188,12 +195,7 @@ class Upgrade(Messages):
 
     def _replace_agent(self, relay, vow):
         self._history.report(f"the replacement of an agent with the {release_of(vow)} release")
-        self._serve(relay, vow)
-
-    def _serve(self, relay, vow):
-        served = [service.name for server in self.system.agent_servers() for service in self.system.services_on(server)]
-        self._pipeline.replace_with_agent(relay, served, vow)
-        relay.wait_until_serving(*served)
+        self._pipeline.replace_with_agent(relay, vow)
 
     def _replace_processes(self, processes, sdks):
         """Kills each process, if possible while a branch is prepared, which the other release must then finish."""
@@ -230,9 +232,8 @@ class Upgrade(Messages):
     def _add_stateless_processes(self):
         """Adds processes in Java and TypeScript to services whose tables the previous release has created, and still uses."""
         self._history.report("the start of processes in Java and TypeScript")
-        for server in self.system.agent_servers():
-            for service, sdk in zip(self.system.services_on(server), XA_ONLY_SDKS):
-                self._add_process(service, sdk)
+        for service, sdk in itertools.product(self._publishers, XA_ONLY_SDKS):
+            self._add_process(service, sdk)
 
     def _use_callbacks_of_stateless_processes(self):
         """These processes have not restarted since the previous release rejected their sessions."""
