@@ -203,8 +203,8 @@ async function execute(statements: string[]): Promise<void> {
     const argument = () => JSON.parse(statement.slice(statement.indexOf("{")));
 
     if (statement.startsWith("-- publish ")) {
-      const { ignore, ...message } = argument();
-      await ignoringErrorsIf(ignore, () => vow.publish(resource, message));
+      const { ignore, lock_key: lockKey, ...message } = argument();
+      await ignoringErrorsIf(ignore, () => vow.publish(resource, { ...message, lockKey }));
     } else if (statement.startsWith("-- once ")) {
       const { ignore, consumer, id } = argument();
       if ((await ignoringErrorsIf(ignore, () => vow.once(resource, consumer, id))) === false) {

@@ -131,6 +131,36 @@ for (const database of databases) {
       assert.deepEqual(tenants, [undefined, undefined]);
     });
 
+    test("a saga does not inherit the context that an earlier one has entered", async () => {
+      const tenant = new AsyncLocalStorage<string>();
+      const tenants: unknown[] = [];
+      const saga = vow.defineSaga(`entering-${resource}`, async (_run, name: string) => {
+        tenants.push(tenant.getStore());
+        tenant.enterWith(name);
+      });
+
+      await saga.waitFor(await saga.start("first"), WAIT_MS);
+      await saga.waitFor(await saga.start("second"), WAIT_MS);
+
+      assert.deepEqual(tenants, [undefined, undefined]);
+    });
+
+    test("a definition restarts a worker that is stopping", async () => {
+      const [started, restarted] = [barrier(2), barrier(2)];
+      const slow = vow.defineStep(resource, "slow", { execute: () => started().then(restarted), compensate: ignore });
+      const first = vow.defineSaga(`slow-${resource}`, (run) => run.step("only", slow, null));
+      await first.start(null);
+      await started();
+
+      const stopping = vow.stopWorker();
+      const second = vow.defineSaga(`late-${resource}`, async () => {});
+      await second.waitFor(await second.start(null), WAIT_MS);
+      await restarted();
+      await stopping;
+
+      assert.match(JSON.stringify(await second.waitFor(await second.start(null), WAIT_MS)), /completed/);
+    });
+
     test("a fence rejects an earlier holder of the lock", async () => {
       const write = (lock: Pick<vow.Lock, "name" | "token">, name: string) =>
         transaction("test", () => vow.fence(resource, lock).then(() => database.insert(name)));

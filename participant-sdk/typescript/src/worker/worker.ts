@@ -1,7 +1,7 @@
 // The session through which this process serves its TCC actions, saga steps and sagas. It exists only if the application
 // has defined any. A session's lists cannot change, so each definition replaces it. That would lose the shared branches,
 // which therefore have a session of their own.
-import { AsyncLocalStorage } from "node:async_hooks";
+import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { errors } from "../catalog.js";
@@ -63,7 +63,8 @@ export class WorkerSession implements Executor {
   }
 
   execute(command: Command): Promise<Report | undefined> {
-    return this.worker.execute(command, this);
+    // A callback may call enterWith(), which would otherwise change the context of the poll loop, and so of later commands.
+    return new AsyncResource("vow.command").runInAsyncScope(() => this.worker.execute(command, this));
   }
 
   onEnded(): void {
@@ -155,12 +156,16 @@ class Worker {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
+    const onStopped = this.#onStopped.splice(0);
     await settlesWithin(WAIT_FINISHED_MS, Promise.allSettled([this.#opening, ...this.#running.values()]));
 
-    const session = this.session;
-    this.session = undefined;
-    await session?.commands.close();
-    this.#onStopped.splice(0).forEach((resolve) => resolve());
+    // A definition, as in a hot reload, may have restarted the worker meanwhile.
+    if (this.#isStopped) {
+      const session = this.session;
+      this.session = undefined;
+      await session?.commands.close();
+    }
+    onStopped.forEach((resolve) => resolve());
   }
 
   get #needsSession(): boolean {
