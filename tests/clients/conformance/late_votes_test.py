@@ -28,8 +28,8 @@ LOCK_ACCOUNT = "UPDATE account SET reserved = 0 WHERE id = 0"
 
 # A service that waited for its prepare would not respond before the prepare's timeout.
 RESPONSE_SECONDS = 10
-# Much longer than all other costs of a transaction.
-ROUND_TRIP_SECONDS = 0.2
+# A count is exact if one round trip takes longer than all other work of a transaction. A busy machine needs the longer ones.
+ROUND_TRIP_SECONDS = (0.2, 0.2, 0.3, 0.3, 0.4, 0.4, 0.6, 0.6, 0.8, 0.8)
 
 
 def warm_up(bank, service):
@@ -394,20 +394,26 @@ class RoundTrips(ContainmentTest):
 
         fleet = Fleet(bank.sandbox, self.sdk, bank.cluster, servers().database("postgres"), 3, route)
 
-        def count_round_trips(services):
-            start = time.monotonic()
+        def commit(services):
             self.assert_outcome(fleet.initiator.post("/run", **fleet.request(services)), "committed")
-            return math.floor((time.monotonic() - start) / ROUND_TRIP_SECONDS)
+
+        def count_round_trips(services, seconds):
+            for proxy in proxies:
+                proxy.request_delay_seconds = seconds
+
+            start = time.monotonic()
+            commit(services)
+            return math.floor((time.monotonic() - start) / seconds)
 
         # Open the connections and the sessions.
         for _ in range(20):
-            count_round_trips(3)
-        for proxy in proxies:
-            proxy.request_delay_seconds = ROUND_TRIP_SECONDS
+            commit(3)
 
         # A busy machine can only raise a count, so the lowest one is right.
         for services, expected in ((2, 10), (3, 13)):
             counts = []
-            while len(counts) < 10 and expected not in counts:
-                counts.append(count_round_trips(services))
+            for seconds in ROUND_TRIP_SECONDS:
+                counts.append(count_round_trips(services, seconds))
+                if counts[-1] == expected:
+                    break
             self.assertEqual(min(counts), expected, counts)
