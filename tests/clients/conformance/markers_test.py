@@ -1,11 +1,14 @@
 """The rows of vow_xa, which tell the outcome of a branch that is no longer prepared."""
 import functools
 import re
+import time
 
 from conformance.branches import WITHOUT_RECOVERY, Branch, finish_manually, new_xid, xa_id
 from conformance.fixture import ConformanceTest, for_each_sdk, nightly, on_each_database, on_postgres, with_fault
+from conformance.health_test import resources_with
 from conformance.proxy import Message, contains
 from conformance.transfers import MESSAGES
+from processes import wait_until
 
 MAX_ROUND_TRIPS = {"postgres": 3, "mariadb": 3, "mysql": 5}
 # The work itself, the monitor, and the search for deadlocks, which a busy machine triggers in every branch.
@@ -141,7 +144,11 @@ class Markers(ConformanceTest):
         misconfigured = self.other_bank(service).add(self.sdk, wrong_server, WITHOUT_RECOVERY | {"BANK_NAME": service.name})
         branch.commit()
 
-        branch.await_failed_commit("VOW-5223")
+        # The cluster rejects the process's database. A command that arrives earlier fails with VOW-5170.
+        wait_until("the status reports the database", lambda: service.name in resources_with(bank, "database_mismatch"))
+        time.sleep(2)  # longer than the backoff of the delivery
+        self.assertFalse(branch.info()["confirmed_ms"])
+
         misconfigured.kill()
         service.start()
 
