@@ -29,7 +29,8 @@ LOCK_ACCOUNT = "UPDATE account SET reserved = 0 WHERE id = 0"
 # A service that waited for its prepare would not respond before the prepare's timeout.
 RESPONSE_SECONDS = 10
 # A count is exact if one round trip takes longer than all other work of a transaction. A busy machine needs the longer ones.
-ROUND_TRIP_SECONDS = (0.2, 0.2, 0.3, 0.3, 0.4, 0.4, 0.6, 0.6, 0.8, 0.8)
+# Beyond these, a transaction lasts so long that pools close their idle connections.
+ROUND_TRIP_SECONDS = (0.2, 0.3, 0.4) * 4
 
 
 def warm_up(bank, service):
