@@ -31,14 +31,14 @@ inline void respond(Response& response, int status, const std::string& body) {
 // Serves requests until the process ends.
 inline void serve_http(const std::string& address, const Route& route) {
   struct Handler : Poco::Net::HTTPRequestHandler {
-    explicit Handler(const Route& route) : route(route) {}
-    void handleRequest(Request& request, Response& response) override { route(request, response); }
-    const Route& route;
+    explicit Handler(const Route& route) : route_(route) {}
+    void handleRequest(Request& request, Response& response) override { route_(request, response); }
+    const Route& route_;
   };
   struct Factory : Poco::Net::HTTPRequestHandlerFactory {
-    explicit Factory(const Route& route) : route(route) {}
-    Handler* createRequestHandler(const Request&) override { return new Handler(route); }
-    const Route& route;
+    explicit Factory(const Route& route) : route_(route) {}
+    Handler* createRequestHandler(const Request&) override { return new Handler(route_); }
+    const Route& route_;
   };
 
   const Poco::Net::ServerSocket socket{Poco::Net::SocketAddress(address)};
