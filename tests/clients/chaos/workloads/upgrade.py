@@ -99,8 +99,8 @@ class Upgrade(Messages):
     def _place(self, sdks, servers):
         """Returns two services each for PostgreSQL and MySQL, and one for each other server. The seed rotates the SDKs.
 
-        After a leader change, all processes reconnect and scan at once. With every SDK on every server, that alone can
-        occupy two cores for seconds.
+        After a leader change, all processes reconnect and scan concurrently. With every SDK on every server, that alone
+        can occupy two cores for seconds.
         """
         rotation = itertools.islice(itertools.cycle(sdks), self._seed % len(sdks), None)
         return [(PREVIOUS_SDKS[next(rotation)], server) for server in servers + self.system.agent_servers()]
