@@ -136,5 +136,6 @@ class _Attempt:
                 return
             time.sleep(PAUSE)
 
-        if will_retry:
+        # After the last attempt, the application could retry by itself.
+        if _permits_retry(error):
             raise fail("rollback_unfinished", NAME, error)
