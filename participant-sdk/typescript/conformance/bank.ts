@@ -316,4 +316,6 @@ app.post("/compensation", async (request, response) => {
 });
 
 const server = app.listen(Number(port), "127.0.0.1");
+// By default, Node.js closes a connection after 5 idle seconds, and so fails a call that is just being sent over it.
+server.keepAliveTimeout = 3600_000;
 process.on("SIGTERM", () => server.close(() => void vow.stopWorker().then(() => process.exit())));
